@@ -8,7 +8,7 @@ public sealed class GrainDashboardTests(Browser browser) : ConsoleTest(browser)
     // What is there when a page has got its figures; the lifecycle is drawn by a library that brings styles of its own.
     private static readonly (string Link, string Shown)[] Pages =
     [
-        ("Grains", "KeyRangeReaderGrain"), ("Grain Details", "Only non generic grains are supported"), ("Silos", "Silo Health"), ("Lifecycle", "BecomeActive (19999) (start)"),
+        ("Grains", "KeyRangeGrain"), ("Grain Details", "Only non generic grains are supported"), ("Silos", "Silo Health"), ("Lifecycle", "BecomeActive (19999) (start)"),
         ("Reminders", "Reminders Count"), ("Preferences", "System Grains"), ("Overview", "Cluster Profiling"),
     ];
 

@@ -14,7 +14,7 @@ public sealed class ValueCacheTests
 
     private static readonly TimeSpan Duration = TimeSpan.FromSeconds(3);
 
-    private static readonly Gen<byte[]> SomeValue = Gen.Byte.Array[0, 700];
+    private static readonly Gen<byte[]> SomeValue = Gen.Byte.Array[1, 700];
 
     [Fact]
     public void Snapshots_have_the_values_of_their_moment()

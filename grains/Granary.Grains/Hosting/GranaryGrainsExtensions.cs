@@ -44,6 +44,7 @@ public static class GranaryGrainsExtensions
         services.AddHostedService<LeaseStart>();
         services.AddSingleton<ForwardedCalls>();
         services.AddSingleton<RangeWriters>();
+        services.AddSingleton<KeyReads>();
         services.AddSingleton<GrainHomes>();
         services.AddPlacementDirector<LeaderPlacementStrategy, LeaderPlacementDirector>();
         services.AddPlacementDirector<SiloPlacementStrategy, SiloPlacementDirector>();

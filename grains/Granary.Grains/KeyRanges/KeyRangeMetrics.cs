@@ -1,3 +1,4 @@
+using System.Diagnostics;
 using System.Diagnostics.Metrics;
 
 namespace Granary.Grains.KeyRanges;
@@ -30,12 +31,12 @@ public static class KeyRangeMetrics
     internal static readonly Histogram<double> Commit =
         Meter.CreateHistogram<double>("granary.batch.commit.duration", "s", "Time from a decided batch to its commit, waiting for others included.");
 
-    internal static readonly Counter<long> Ranges = Meter.CreateCounter<long>("granary.ranges", description: "Range requests that were answered.");
+    private static readonly Counter<long> Ranges = Meter.CreateCounter<long>("granary.ranges", description: "Range requests that were answered.");
 
     internal static readonly Counter<long> Txns = Meter.CreateCounter<long>("granary.txns", description: "Txns that were answered, those that only read included.");
 
-    internal static readonly Histogram<double> Range =
-        Meter.CreateHistogram<double>("granary.range.duration", "s", "Time of a range at its grain.");
+    private static readonly Histogram<double> Range =
+        Meter.CreateHistogram<double>("granary.range.duration", "s", "Time to read a range.");
 
     internal static readonly UpDownCounter<int> ActiveScans =
         Meter.CreateUpDownCounter<int>("granary.scans.active", description: "Scans of more than one step that run, or wait for their turn.");
@@ -45,4 +46,11 @@ public static class KeyRangeMetrics
 
     internal static readonly UpDownCounter<int> ActiveCalls =
         Meter.CreateUpDownCounter<int>("granary.grain.calls.active", description: "Calls that key range grains are serving.");
+
+    /// <summary>A range was answered that was begun at a timestamp of the stopwatch.</summary>
+    internal static void CountRange(long start)
+    {
+        Ranges.Add(1);
+        Range.Record(Stopwatch.GetElapsedTime(start).TotalSeconds);
+    }
 }

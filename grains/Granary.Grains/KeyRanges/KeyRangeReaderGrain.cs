@@ -37,7 +37,7 @@ internal sealed class KeyRangeReaderGrain(Replica replica, ScanSlots slots) : Gr
             evaluation = new RangeEvaluation(request, view);
             if (evaluation.Step(EntriesPerStep))
             {
-                Count(start);
+                KeyRangeMetrics.CountRange(start);
                 return new(evaluation.Response());
             }
 
@@ -156,7 +156,7 @@ internal sealed class KeyRangeReaderGrain(Replica replica, ScanSlots slots) : Gr
 
                     share?.GrowTo(evaluation.Bytes);
                     share?.EndReading();
-                    Count(start);
+                    KeyRangeMetrics.CountRange(start);
                     return evaluation.Response();
                 },
                 cancellationToken);
@@ -180,12 +180,6 @@ internal sealed class KeyRangeReaderGrain(Replica replica, ScanSlots slots) : Gr
                 },
                 cancellationToken);
         }
-    }
-
-    private static void Count(long start)
-    {
-        KeyRangeMetrics.Ranges.Add(1);
-        KeyRangeMetrics.Range.Record(Stopwatch.GetElapsedTime(start).TotalSeconds);
     }
 
     // Of a range that has a limit too all keys may be looked at: to sort them, or to count them.

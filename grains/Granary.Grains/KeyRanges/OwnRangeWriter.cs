@@ -4,6 +4,7 @@ using Granary.Grains.Tracing;
 using Granary.Log.Commits;
 using Granary.Mvcc.Auth;
 using Granary.Protos;
+using Granary.Storage.Replicas;
 
 namespace Granary.Grains.KeyRanges;
 
@@ -11,8 +12,10 @@ namespace Granary.Grains.KeyRanges;
 /// Writes to a range of this silo. They wait in a queue that this shares with the range's grain, each with its own token and trace, and are answered from there:
 /// a call for each of them would cost as much as deciding it. The grain is called when it rests.
 /// </summary>
-internal sealed class OwnRangeWriter(IKeyRangeGrain grain, WriteQueue queue, ICommitLog log, ForwardedCalls forwarded) : IRangeWriter
+internal sealed class OwnRangeWriter(IKeyRangeGrain grain, WriteQueue queue, Replica replica, ICommitLog log, ForwardedCalls forwarded) : IRangeWriter
 {
+    private const int MaxPrefetchedBytes = 32 << 10;
+
     public WriteQueue Queue => queue;
 
     public ValueTask<PutResponse> Put(PutRequest request, Caller caller, CancellationToken cancellationToken) =>
@@ -45,6 +48,7 @@ internal sealed class OwnRangeWriter(IKeyRangeGrain grain, WriteQueue queue, ICo
         where T : class, IMessage
     {
         await log.Admit(request, cancellationToken);
+        Prefetch(request);
         forwarded.MakeOnce();
         using var write = new PendingWrite(request, caller, sizeBytes, GrainTrace.Caller(), cancellationToken, share);
         if (queue.Enqueue(write))
@@ -66,6 +70,35 @@ internal sealed class OwnRangeWriter(IKeyRangeGrain grain, WriteQueue queue, ICo
         finally
         {
             KeyRangeMetrics.ActiveCalls.Add(-1);
+        }
+    }
+
+    /// <summary>Looks up the pairs that a write replaces, on the caller's thread: the range's grain, which needs them for one write after the other, then finds them at hand.</summary>
+    private void Prefetch(IMessage request)
+    {
+        using var view = replica.View();
+        if (request is PutRequest put)
+        {
+            Prefetch(view, put);
+        }
+        else if (request is TxnRequest txn)
+        {
+            foreach (var op in txn.Success)
+            {
+                if (op.RequestPut is { } one)
+                {
+                    Prefetch(view, one);
+                }
+            }
+        }
+    }
+
+    private static void Prefetch(ReplicaView view, PutRequest request)
+    {
+        // The pair is mostly as large as the one that replaces it, and the store keeps no large ones at hand.
+        if (request.Value.Length <= MaxPrefetchedBytes)
+        {
+            view.Prefetch(request.Key);
         }
     }
 

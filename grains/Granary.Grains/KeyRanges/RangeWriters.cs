@@ -1,11 +1,12 @@
 using System.Collections.Concurrent;
 using Granary.Log.Commits;
+using Granary.Storage.Replicas;
 using Orleans;
 
 namespace Granary.Grains.KeyRanges;
 
 /// <summary>How the ranges of this silo are written to, by the keys of their grains. Those of earlier terms stay: they are small, and a late call may still come to one.</summary>
-public sealed class RangeWriters(IGrainFactory grains, ICommitLog log, ForwardedCalls forwarded, KeyRangeOptions options)
+public sealed class RangeWriters(IGrainFactory grains, Replica replica, ICommitLog log, ForwardedCalls forwarded, KeyRangeOptions options)
 {
     private readonly ConcurrentDictionary<string, OwnRangeWriter> _writers = new();
 
@@ -15,5 +16,5 @@ public sealed class RangeWriters(IGrainFactory grains, ICommitLog log, Forwarded
     internal OwnRangeWriter Own(string key) => _writers.GetOrAdd(key, New);
 
     private OwnRangeWriter New(string key) => new(
-        grains.GetGrain<IKeyRangeGrain>(key), new WriteQueue(options.MaxQueuedRequests, options.MaxQueuedBytes, options.MaxBatchBytes), log, forwarded);
+        grains.GetGrain<IKeyRangeGrain>(key), new WriteQueue(options.MaxQueuedRequests, options.MaxQueuedBytes, options.MaxBatchBytes), replica, log, forwarded);
 }

@@ -16,7 +16,7 @@ namespace Granary.Server.Facade;
 /// Finds the grain that a request belongs to, by the range map and the lease slots: those that read are on this silo, the others belong to
 /// the leader's term. A call to one of another silo follows at once, in the same method: it is marked as one write. Counts by range what was looked for.
 /// </summary>
-internal sealed class GrainRouter(IGrainFactory grains, RangeWriters writers, Replica replica, IClusterMembershipService membership, ILocalSiloDetails silo)
+internal sealed class GrainRouter(IGrainFactory grains, RangeWriters writers, KeyReads keys, Replica replica, IClusterMembershipService membership, ILocalSiloDetails silo)
 {
     // Routes come and go with the term.
     private readonly ConcurrentDictionary<RangeId, RangeLoad> _loads = new();
@@ -41,9 +41,17 @@ internal sealed class GrainRouter(IGrainFactory grains, RangeWriters writers, Re
             answer = (await read(reader))!;
         }
 
-        // Orleans sends the others then also what it calls here, and they may be behind.
-        var known = membership.CurrentSnapshot;
-        EtcdException.ThrowIf(known.Members.Count > 1 && known.GetSiloStatus(silo.SiloAddress).IsTerminating() ? EtcdError.Stopped : null);
+        ThrowIfOut();
+        return answer;
+    }
+
+    /// <summary>Reads one key on this silo.</summary>
+    /// <inheritdoc cref="KeyReads.Range"/>
+    public RangeResponse ReadKey(RangeRequest request, Caller caller, CancellationToken cancellationToken)
+    {
+        _ = Reader(request.Key);
+        var answer = keys.Range(request, caller, cancellationToken);
+        ThrowIfOut();
         return answer;
     }
 
@@ -91,6 +99,14 @@ internal sealed class GrainRouter(IGrainFactory grains, RangeWriters writers, Re
 
     public IKeyspaceGrain Keyspace(Leader leader) => Of(leader).Keyspace;
 
+    // A silo that the others take for dead answers no reads: what it calls on itself Orleans sends to them, and they may be behind.
+    private void ThrowIfOut()
+    {
+        var known = membership.CurrentSnapshot;
+        EtcdException.ThrowIf(known.Members.Count > 1 && known.GetSiloStatus(silo.SiloAddress).IsTerminating() ? EtcdError.Stopped : null);
+    }
+
+    /// <summary>Counts a read of the range that a key is in, and returns its grain.</summary>
     private IKeyRangeReaderGrain Reader(ByteString key)
     {
         var route = Of(_route?.Term ?? replica.State.Term);

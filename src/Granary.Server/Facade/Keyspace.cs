@@ -25,7 +25,9 @@ internal sealed class Keyspace(GrainRouter router, Leading leading, Member membe
             await leading.Prove(cancellationToken);
         }
 
-        var response = await router.Read(request.Key, share, reader => reader.Range(request, caller, share, cancellationToken), cancellationToken);
+        var response = request.RangeEnd.IsEmpty
+            ? router.ReadKey(request, caller, cancellationToken)
+            : await router.Read(request.Key, share, reader => reader.Range(request, caller, share, cancellationToken), cancellationToken);
         member.Complete(response.Header);
         return response;
     }

@@ -2,6 +2,7 @@ using Google.Protobuf;
 using Granary.Log.Commits;
 using Granary.Mvcc.Auth;
 using Granary.Mvcc.Errors;
+using Granary.Mvcc.Keys;
 using Granary.Protos;
 using Granary.Server.Facade;
 using Granary.Storage.Replicas;
@@ -15,6 +16,9 @@ internal sealed class HealthProbe(
     private static readonly TimeSpan ReadTimeout = TimeSpan.FromSeconds(5);
 
     private static readonly ByteString ProbedKey = ByteString.CopyFromUtf8("health");
+
+    // A range, though there is only one key in it: a key alone would be read without a grain.
+    private static readonly ByteString BehindProbedKey = KeyRange.Successor(ProbedKey);
 
     /// <summary>Why nothing can be written any more, or null: the log failed, or the server stops.</summary>
     public string? Failure => log.Failure ?? (lifetime.ApplicationStopping.IsCancellationRequested ? EtcdError.Stopped.Text : null);
@@ -40,7 +44,7 @@ internal sealed class HealthProbe(
         using var either = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, timeout.Token);
         try
         {
-            await keyspace.Range(new RangeRequest { Key = ProbedKey, Serializable = serializable, Limit = 1 }, Caller.Server, either.Token);
+            await keyspace.Range(new RangeRequest { Key = ProbedKey, RangeEnd = BehindProbedKey, Serializable = serializable, Limit = 1 }, Caller.Server, either.Token);
             return null;
         }
         catch (OperationCanceledException) when (timeout.IsCancellationRequested)

@@ -1,4 +1,5 @@
 using System.Text.Json;
+using Google.Protobuf;
 
 namespace Granary.Cluster.Tests.Postgres;
 
@@ -6,6 +7,8 @@ namespace Granary.Cluster.Tests.Postgres;
 public sealed class PostgresDashboardTests : PostgresTest
 {
     private const string Enabled = "--enable-grain-dashboard";
+
+    private static readonly RangeRequest SomeKeys = new() { Key = ByteString.CopyFromUtf8("a"), RangeEnd = ByteString.CopyFromUtf8("c") };
 
     [Fact]
     public async Task It_counts_calls_on_all_silos_that_have_it_also_on_those_that_come_when_others_have_died()
@@ -29,7 +32,8 @@ public sealed class PostgresDashboardTests : PostgresTest
         {
             foreach (var server in of)
             {
-                await Get(server, "a");
+                // A range of one key calls no grain.
+                await new KV.KVClient(server.Channel).RangeAsync(SomeKeys, deadline: DateTime.UtcNow + Generous, cancellationToken: Stop);
             }
 
             var text = await PlainHttp.Get($"{shown.Address}/console/grains/DashboardCounters", Stop);

@@ -275,5 +275,8 @@ internal static unsafe partial class Native
     public static partial void rocksdb_block_based_options_set_index_type(nint table, int type);
 
     [LibraryImport(Library)]
+    public static partial void rocksdb_block_based_options_set_metadata_block_size(nint table, ulong bytes);
+
+    [LibraryImport(Library)]
     public static partial void rocksdb_block_based_options_set_partition_filters(nint table, byte value);
 }

@@ -10,6 +10,13 @@ internal sealed unsafe class RocksSetup : IDisposable
     private const int Lz4 = 4;
     private const int IndexInPartitions = 2;
 
+    // Who looks up one pair reads its block for it.
+    private const nuint SmallBlockBytes = 4 << 10;
+    private const nuint BlockBytes = 8 << 10;
+
+    // Of an index or a filter.
+    private const ulong PartitionBytes = 32 << 10;
+
     // A file is rewritten once half of so many entries in a row are deletions.
     private const int DeletionsWindow = 8192;
 
@@ -130,11 +137,12 @@ internal sealed unsafe class RocksSetup : IDisposable
         Native.rocksdb_block_based_options_set_block_cache(table, _cache);
         Native.rocksdb_block_based_options_set_cache_index_and_filter_blocks(table, 1);
         Native.rocksdb_block_based_options_set_pin_l0_filter_and_index_blocks_in_cache(table, 1);
-        Native.rocksdb_block_based_options_set_block_size(table, 8 << 10);
+        Native.rocksdb_block_based_options_set_block_size(table, family is Family.Latest ? SmallBlockBytes : BlockBytes);
 
         // Index and filter in partitions: as one block, those of a file with very many keys are larger than a shard of the cache, and would be read
         // again for every pair that is looked up.
         Native.rocksdb_block_based_options_set_index_type(table, IndexInPartitions);
+        Native.rocksdb_block_based_options_set_metadata_block_size(table, PartitionBytes);
         if (family is Family.Latest)
         {
             Native.rocksdb_block_based_options_set_filter_policy(table, Native.rocksdb_filterpolicy_create_bloom_full(10));

@@ -28,6 +28,7 @@ internal sealed unsafe class RocksView(RocksStore store, nint snapshot, long upT
         RocksException.ThrowIf(error);
         if (pinned == 0)
         {
+            cache?.Remember(key, [], upTo);
             return null;
         }
 

@@ -4,7 +4,8 @@ namespace Granary.Storage.Stores.Rocks;
 
 /// <summary>
 /// Values of one family as they are now, in front of RocksDB, which takes ten times as long to find one. Writes are numbered. An entry says since which
-/// write it is so, and a snapshot up to which write it goes: one that is older than an entry passes it over. For any number of threads.
+/// write it is so, and a snapshot up to which write it goes: one that is older than an entry passes it over. The family has no empty values: one here stands
+/// for a key that the database does not have. For any number of threads.
 /// </summary>
 internal sealed unsafe class ValueCache : IDisposable
 {
@@ -24,7 +25,7 @@ internal sealed unsafe class ValueCache : IDisposable
         }
     }
 
-    /// <summary>Reads a value if it is here and a snapshot that goes up to the write <paramref name="upTo"/> has it.</summary>
+    /// <summary>Reads what a key has, null if it has nothing, where that is known for a snapshot that goes up to the write <paramref name="upTo"/>.</summary>
     public bool TryRead<TState, T>(ReadOnlySpan<byte> key, long upTo, TState state, ValueReader<TState, T> reader, out T? value)
         where T : class?
     {
@@ -34,7 +35,7 @@ internal sealed unsafe class ValueCache : IDisposable
         {
             if (part.Ring.TryGet(hash, key, out var stored, out var since) && since <= upTo)
             {
-                value = reader(stored, state);
+                value = stored.IsEmpty ? null : reader(stored, state);
                 return true;
             }
         }
