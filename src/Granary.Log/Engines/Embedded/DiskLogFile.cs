@@ -6,10 +6,15 @@ namespace Granary.Log.Engines.Embedded;
 /// <summary>One open file of the log on a real file system.</summary>
 internal sealed partial class DiskLogFile(SafeFileHandle handle) : ILogFile
 {
+    private const int FromEnd = 2;
+
     // Grows while the file is filled for the first time. If the file is ever shorter, somebody cut it, and records went with the end.
     private long _bytes = RandomAccess.GetLength(handle);
 
-    public long Length => RandomAccess.GetLength(handle);
+    // Not by fstat, which reads the file's times too. Since Linux 6.13 the next write then gives the file a new time, and its flush takes half as long again.
+    public long Length => !OperatingSystem.IsLinux() ? RandomAccess.GetLength(handle)
+        : Seek(handle, 0, FromEnd) is >= 0 and var end ? end
+        : throw new IOException($"lseek failed: {Marshal.GetLastPInvokeErrorMessage()}.");
 
     public void Read(Span<byte> bytes, long offset)
     {
@@ -29,7 +34,7 @@ internal sealed partial class DiskLogFile(SafeFileHandle handle) : ILogFile
     public void Write(ReadOnlySpan<byte> bytes, long offset)
     {
         // Before writing, which would fill the gap with zeros.
-        var length = RandomAccess.GetLength(handle);
+        var length = Length;
         if (length < _bytes)
         {
             throw new IOException($"The file was cut to {length} bytes while it was in use; it had {_bytes}.");
@@ -56,6 +61,9 @@ internal sealed partial class DiskLogFile(SafeFileHandle handle) : ILogFile
     }
 
     public void Dispose() => handle.Dispose();
+
+    [LibraryImport("libc", EntryPoint = "lseek", SetLastError = true)]
+    private static partial nint Seek(SafeFileHandle handle, nint offset, int whence);
 
     [LibraryImport("libc", EntryPoint = "fdatasync", SetLastError = true)]
     private static partial int SyncData(SafeFileHandle handle);
