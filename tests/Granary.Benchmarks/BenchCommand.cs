@@ -18,6 +18,7 @@ internal static class BenchCommand
         CreateFill(),
         CompareCommand.CreateCompare(),
         CompareCommand.CreateRestart(),
+        CompareCommand.CreateScale(),
         CompareCommand.CreateWatch(),
         CompareCommand.CreateSnapshot(),
         CompareCommand.CreateCompaction(),

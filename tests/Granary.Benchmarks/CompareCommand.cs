@@ -11,7 +11,7 @@ internal static class CompareCommand
     public static Command CreateCompare()
     {
         var rounds = RoundsOption();
-        var only = new Option<string?>("--only") { Description = "The workloads whose title starts with this, and no restart." };
+        var only = new Option<string?>("--only") { Description = "The workloads whose title starts with this, and nothing else." };
         only.Validators.Add(static result =>
         {
             if (Case.Beginning(result.Tokens[0].Value).Count == 0)
@@ -21,23 +21,26 @@ internal static class CompareCommand
         });
         var all = new Option<bool>("--all")
         {
-            Description = "Watches, leases and snapshots too. All of it takes about an hour and a quarter, or a quarter of an hour with --quick.",
+            Description = "Also what has no target: more workloads, watches, leases. That takes twice as long.",
         };
-        var command = MeasuringCommand.Create("compare", "Workloads and restart, etcd beside Granary.", [rounds, only, all], async (parsed, quick, report, cancellationToken) =>
+        var command = MeasuringCommand.Create("compare", "All that has a target, etcd beside Granary. Takes half an hour.", [rounds, only, all], async (parsed, quick, report, cancellationToken) =>
         {
             var options = Options(quick, parsed.GetValue(rounds));
-            var title = parsed.GetValue(only);
-            await new Comparison(options, report).Run(title is null ? Case.All : Case.Beginning(title), cancellationToken);
-            if (title is null)
+            if (parsed.GetValue(only) is { } title)
             {
-                await new RestartComparison(options, report).Run(cancellationToken);
+                await new Comparison(options, report).Run(Case.Beginning(title), cancellationToken);
+                return;
             }
 
+            await new Comparison(options, report).Run(Case.All.Where(one => one.RateTarget is not null || parsed.GetValue(all)), cancellationToken);
+            await new RestartComparison(options, report).Run(cancellationToken);
+            await new LeaseComparison(options, report).RunMemory(cancellationToken);
+            await new SnapshotComparison(options, report).Run(cancellationToken);
+            await new ScaleComparison(options, report).Run(cancellationToken);
             if (parsed.GetValue(all))
             {
                 await new WatchComparison(options, report).Run(cancellationToken);
                 await new LeaseComparison(options, report).Run(cancellationToken);
-                await new SnapshotComparison(options, report).Run(cancellationToken);
             }
         });
         command.Validators.Add(result =>
@@ -53,6 +56,13 @@ internal static class CompareCommand
     public static Command CreateRestart() =>
         MeasuringCommand.Create("restart", "Start-up with many keys, etcd beside Granary.", [], (_, quick, report, cancellationToken) =>
             new RestartComparison(Options(quick, null), report).Run(cancellationToken));
+
+    public static Command CreateScale()
+    {
+        var rounds = RoundsOption();
+        return MeasuringCommand.Create("scale", "What idle watchers and ten million keys cost puts; Granary alone.", [rounds], (parsed, quick, report, cancellationToken) =>
+            new ScaleComparison(Options(quick, parsed.GetValue(rounds)), report).Run(cancellationToken));
+    }
 
     public static Command CreateWatch()
     {
@@ -78,8 +88,12 @@ internal static class CompareCommand
     public static Command CreateLease()
     {
         var rounds = RoundsOption();
-        return MeasuringCommand.Create("lease", "Leases: rates, memory, huge revocations; etcd beside Granary.", [rounds], (parsed, quick, report, cancellationToken) =>
-            new LeaseComparison(Options(quick, parsed.GetValue(rounds)), report).Run(cancellationToken));
+        return MeasuringCommand.Create("lease", "Leases: rates, memory, huge revocations; etcd beside Granary.", [rounds], async (parsed, quick, report, cancellationToken) =>
+        {
+            var comparison = new LeaseComparison(Options(quick, parsed.GetValue(rounds)), report);
+            await comparison.Run(cancellationToken);
+            await comparison.RunMemory(cancellationToken);
+        });
     }
 
     public static Command CreateDeletion()
@@ -166,16 +180,16 @@ internal static class CompareCommand
     }
 
     private static Option<int?> RoundsOption() =>
-        new("--rounds") { Description = "Rounds of which the median is told. [default: 3, or 1 with --quick]" };
+        new("--rounds") { Description = "Rounds of which the median is told. [default: 5, or 1 with --quick]" };
 
     private static CompareOptions Options(bool quick, int? rounds) => new()
     {
-        Rounds = rounds ?? (quick ? 1 : 3),
+        Rounds = rounds ?? (quick ? 1 : 5),
 
         // A server that compiles as it runs is dearer in its first seconds. Under 100 clients that has a quarter of a processor for 15 seconds, and is not what is
         // compared here.
         Warmup = TimeSpan.FromSeconds(20),
-        Duration = TimeSpan.FromSeconds(quick ? 5 : 15),
+        Duration = TimeSpan.FromSeconds(5),
         RestartKeys = quick ? 200_000 : 1_000_000,
     };
 }

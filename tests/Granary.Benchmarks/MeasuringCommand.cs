@@ -17,7 +17,7 @@ internal static class MeasuringCommand
         {
             Description = "The granary.dll, or the executable beside it. [default: publishes src/Granary.Server]",
         };
-        var quick = new Option<bool>("--quick") { Description = "Shorter, fewer keys, one round: a first impression." };
+        var quick = new Option<bool>("--quick") { Description = "Fewer keys, one round: a first impression." };
         var json = FileOption("--json", "Write all figures into this file too.");
         var chart = FileOption("--svg", "Draw the principal figures into this file.");
         var command = new Command(name, description) { granary, quick, json, chart };
@@ -40,6 +40,7 @@ internal static class MeasuringCommand
                 var report = new Report(conditions, Console.Out, parsed.GetValue(json), parsed.GetValue(chart));
                 report.Save();
                 await run(parsed, parsed.GetValue(quick), report, cancellationToken);
+                report.WriteTargets();
             }
             finally
             {

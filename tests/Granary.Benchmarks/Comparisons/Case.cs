@@ -2,22 +2,30 @@ using Granary.Benchmarks.Load;
 
 namespace Granary.Benchmarks.Comparisons;
 
-/// <summary>One workload of the comparison.</summary>
+/// <summary>One workload of the comparison. Its targets are ratios: the least for the rate, the most for the others.</summary>
 internal sealed record Case(string Title, Workload Workload, int Clients)
 {
     public static IReadOnlyList<Case> All { get; } =
     [
-        new("put, 1 client", Workload.Put, 1),
-        new("put, 100 clients", Workload.Put, 100),
-        new("put, 1000 clients", Workload.Put, 1000),
-        new("range of one key, linearizable, 100 clients", Workload.Range, 100),
+        new("put, 1 client", Workload.Put, 1) { RateTarget = 1.3 },
+        new("put, 100 clients", Workload.Put, 100) { RateTarget = 1.6, P99Target = 0.8, CpuTarget = 0.5, RssTarget = 1.2 },
+        new("put, 1000 clients", Workload.Put, 1000) { RateTarget = 1.6, P99Target = 0.8, CpuTarget = 0.5 },
+        new("range of one key, linearizable, 100 clients", Workload.Range, 100) { RateTarget = 1.5, CpuTarget = 0.5 },
         new("mixed: 80 % range, 20 % put, 100 clients", Workload.Mixed, 100),
         new("txn: put if unchanged, else range, 100 clients", Workload.Txn, 100),
-        new("txn of 8 puts, 100 clients", Workload.TxnOfPuts, 100),
+        new("txn of 8 puts, 100 clients", Workload.TxnOfPuts, 100) { RateTarget = 2 },
         new("page of 500 of 100,000 keys, 10 clients", Workload.Page, 10),
-        new("list of 10,000 of 100,000 keys, 4 clients", Workload.List, 4),
-        new("Kubernetes-shaped: 98 % guarded updates, 2 % pages of 500; a lease for each 50 keys, 10 watches; 100 clients", Workload.Kubernetes, 100),
+        new("list of 10,000 of 100,000 keys, 4 clients", Workload.List, 4) { RateTarget = 1.5 },
+        new("Kubernetes-shaped, 100 clients", Workload.Kubernetes, 100) { RateTarget = 2, P99Target = 0.7 },
     ];
+
+    public double? RateTarget { get; init; }
+
+    public double? P99Target { get; init; }
+
+    public double? CpuTarget { get; init; }
+
+    public double? RssTarget { get; init; }
 
     /// <summary>Those whose title begins so.</summary>
     public static IReadOnlyList<Case> Beginning(string title) => [.. All.Where(one => one.Title.StartsWith(title, StringComparison.Ordinal))];

@@ -4,58 +4,39 @@ using Granary.Testing;
 
 namespace Granary.Benchmarks.Comparisons;
 
-/// <summary>Runs the same workloads against etcd and Granary in turn, each on a fresh server that is alone on the machine.</summary>
+/// <summary>Runs the same workloads against etcd and Granary in turn, each workload on two fresh servers.</summary>
 internal sealed class Comparison(CompareOptions options, Report report)
 {
-    private const int Keys = 100_000;
-    private const int KeyBytes = 16;
-    private const int ValueBytes = 256;
+    public const int Keys = 100_000;
 
-    private readonly KeySpace _keys = new(Keys, KeyBytes, ValueBytes, seed: 1);
+    public static KeySpace KeySpace(int keys) => new(keys, keyBytes: 16, valueBytes: 256, seed: 1);
 
     public async Task Run(IEnumerable<Case> cases, CancellationToken cancellationToken)
     {
+        var keys = KeySpace(Keys);
         foreach (var one in cases)
         {
-            Write(one, await Rounds<LoadResult>.Run(options.Rounds, one.Title, product => Measure(product, one, cancellationToken)));
+            await using var etcd = await LoadedServer.Start(Product.Etcd, one, keys, options, cancellationToken);
+            await using var granary = await LoadedServer.Start(Product.Granary, one, keys, options, cancellationToken);
+            var rounds = await Rounds<LoadResult>.Run(options.Rounds, one.Title, etcd, granary, server => server.Turn(cancellationToken));
+            WriteRows(report.Table(one.Title), one, rounds, isPrincipal: true);
         }
     }
 
-    private async Task<LoadResult> Measure(Product product, Case one, CancellationToken cancellationToken)
+    public static void WriteRows(ComparisonTable table, Case one, Rounds<LoadResult> rounds, bool isPrincipal)
     {
-        await using var server = await Server.Start(product, cancellationToken);
-        var endpoint = new Uri(server.Address);
-        await Fill.Run(endpoint, _keys, cancellationToken);
-        return await LoadRun.Run(
-            new LoadOptions
-            {
-                Endpoints = [endpoint],
-                Workload = one.Workload,
-                Clients = one.Clients,
-                Connections = one.Connections,
-                Keys = _keys,
-                Warmup = options.Warmup,
-                Duration = options.Duration,
-                ServerProcessId = server.ProcessId,
-            },
-            cancellationToken);
-    }
-
-    private void Write(Case one, Rounds<LoadResult> rounds)
-    {
-        var table = report.Table(one.Title);
-        rounds.Row(table, "req/s", "F0", Better.More, r => r.RequestsPerSecond, isPrincipal: true);
+        rounds.Row(table, "req/s", "F0", Better.More, r => r.RequestsPerSecond, isPrincipal, one.RateTarget);
         rounds.Row(table, "p50, ms", "F2", Better.Less, r => r.P50Milliseconds);
-        rounds.Row(table, "p99, ms", "F2", Better.Less, r => r.P99Milliseconds, isPrincipal: true);
+        rounds.Row(table, "p99, ms", "F2", Better.Less, r => r.P99Milliseconds, isPrincipal, one.P99Target);
         if (one.Workload == Workload.Kubernetes)
         {
             rounds.Row(table, "events/s", "F0", Better.More, r => r.EventsPerSecond!.Value);
         }
 
-        rounds.Row(table, "server CPU, µs/op", "F1", Better.Less, r => r.ServerCpuMicrosecondsPerRequest!.Value, isPrincipal: true);
+        rounds.Row(table, "server CPU, µs/op", "F1", Better.Less, r => r.ServerCpuMicrosecondsPerRequest!.Value, isPrincipal, one.CpuTarget);
         rounds.Row(table, "client CPU, µs/op", "F1", Better.Neither, r => r.ClientCpuMicrosecondsPerRequest);
-        rounds.Row(table, "RSS, MB", "F0", Better.Less, r => r.ServerRssMegabytes!.Value, isPrincipal: true);
-        table.Row("errors", "F0", Better.Neither, rounds.Etcd.Sum(r => r.Errors), rounds.Granary.Sum(r => r.Errors));
+        rounds.Row(table, "RSS, MB", "F0", Better.Less, r => r.ServerRssMegabytes!.Value, isPrincipal, one.RssTarget);
+        table.Row("errors", "F0", Better.Neither, rounds.Other.Sum(r => r.Errors), rounds.Ours.Sum(r => r.Errors));
         rounds.Row(table, "CPU used by others, %", "F0", Better.Neither, r => 100 * r.OthersCpuShare);
     }
 }

@@ -38,15 +38,20 @@ internal sealed class LeaseComparison(CompareOptions options, Report report)
         rounds.Row(table, "server CPU, µs/keep-alive", "F1", Better.Less, f => f.KeepAlives.ServerCpuMicroseconds);
         rounds.Row(table, $"revokes/s, {Clients} clients", "F0", Better.More, f => f.Revokes.PerSecond, isPrincipal: true);
         rounds.Row(table, "server CPU, µs/revoke", "F1", Better.Less, f => f.Revokes.ServerCpuMicroseconds);
-        rounds.Row(table, $"RSS of a fresh server with {LeasesInMemory} leases, MB", "F0", Better.Less, f => f.RssMegabytes, isPrincipal: true);
-        rounds.Row(table, "bytes more per lease", "F0", Better.Less, f => f.BytesPerLease);
         LargeDeletionComparison.WriteRows(table, rounds, f => f.ByLease, f => f.ByRange);
         rounds.Row(table, "CPU used by others, %", "F0", Better.Neither, f => 100 * f.OthersCpuShare);
     }
 
+    public async Task RunMemory(CancellationToken cancellationToken)
+    {
+        var rounds = await Rounds<(double RssMegabytes, double BytesPerLease)>.Run(options.Rounds, "memory of leases", product => Memory(product, cancellationToken));
+        var table = report.Table($"A fresh server with {LeasesInMemory:N0} leases");
+        rounds.Row(table, "RSS, MB", "F0", Better.Less, f => f.RssMegabytes, isPrincipal: true, target: 1);
+        rounds.Row(table, "bytes more per lease", "F0", Better.Less, f => f.BytesPerLease);
+    }
+
     private async Task<Figures> Measure(Product product, CancellationToken cancellationToken)
     {
-        var (rss, perLease) = await Memory(product, cancellationToken);
         await using var server = await Server.Start(product, cancellationToken);
         var connections = Connection.Open(new Uri(server.Address), Connections);
         var others = OthersCpu.Watch(server.ProcessId);
@@ -65,7 +70,7 @@ internal sealed class LeaseComparison(CompareOptions options, Report report)
             await LargeDeletion.ByLease(connections, cancellationToken);
             var byLease = await LargeDeletion.ByLease(connections, cancellationToken);
             var byRange = await LargeDeletion.ByRange(connections, cancellationToken);
-            return new Figures(grants, keepAlives, revokes, rss, perLease, byLease, byRange, others.Share());
+            return new Figures(grants, keepAlives, revokes, byLease, byRange, others.Share());
         }
         finally
         {
@@ -185,5 +190,5 @@ internal sealed class LeaseComparison(CompareOptions options, Report report)
     private sealed record Rate(double PerSecond, double ServerCpuMicroseconds);
 
     private sealed record Figures(
-        Rate Grants, Rate KeepAlives, Rate Revokes, double RssMegabytes, double BytesPerLease, LargeDeletion ByLease, LargeDeletion ByRange, double OthersCpuShare);
+        Rate Grants, Rate KeepAlives, Rate Revokes, LargeDeletion ByLease, LargeDeletion ByRange, double OthersCpuShare);
 }

@@ -23,19 +23,19 @@ internal sealed class RestartComparison(CompareOptions options, Report report)
     public async Task Run(CancellationToken cancellationToken)
     {
         var keys = new KeySpace(options.RestartKeys, keyBytes: 16, ValueBytes, seed: 1);
-        var etcd = await Measure(Product.Etcd, keys, cancellationToken);
-        var granary = await Measure(Product.Granary, keys, cancellationToken);
+        var rounds = await Rounds<Figures>.Run(options.Rounds, "restart", product => Measure(product, keys, cancellationToken));
 
-        var table = report.Table($"Restart with {keys.Count} keys of {ValueBytes} B, put in txns of 100");
-        table.Row("filling, s", "F1", Better.Less, etcd.Filling.TotalSeconds, granary.Filling.TotalSeconds);
-        table.Row("RSS when filled, MB", "F0", Better.Less, etcd.FilledRssMegabytes, granary.FilledRssMegabytes);
-        table.Row("first answer of an empty server, s", "F2", Better.Less, etcd.Empty.FirstAnswer.TotalSeconds, granary.Empty.FirstAnswer.TotalSeconds);
-        table.Row("first answer after SIGKILL, s", "F2", Better.Less, etcd.Killed.FirstAnswer.TotalSeconds, granary.Killed.FirstAnswer.TotalSeconds, isPrincipal: true);
-        table.Row("RSS then, MB", "F0", Better.Less, etcd.Killed.RssMegabytes, granary.Killed.RssMegabytes, isPrincipal: true);
-        table.Row("orderly stop, s", "F2", Better.Less, etcd.Stopping.TotalSeconds, granary.Stopping.TotalSeconds);
-        table.Row("first answer after it, s", "F2", Better.Less, etcd.Stopped.FirstAnswer.TotalSeconds, granary.Stopped.FirstAnswer.TotalSeconds);
-        table.Row("RSS then, MB", "F0", Better.Less, etcd.Stopped.RssMegabytes, granary.Stopped.RssMegabytes);
-        table.Row("data on disk, MB", "F0", Better.Less, etcd.DiskMegabytes, granary.DiskMegabytes);
+        var table = report.Table($"Restart with {keys.Count:N0} keys of {ValueBytes} B");
+        rounds.Row(table, "filling, s", "F1", Better.Less, f => f.Filling.TotalSeconds);
+        rounds.Row(table, "RSS when filled, MB", "F0", Better.Less, f => f.FilledRssMegabytes, target: 0.3);
+        rounds.Row(table, "first answer of an empty server, s", "F2", Better.Less, f => f.Empty.FirstAnswer.TotalSeconds);
+        table.Targets.Add(new Target("Start of an empty server", "first answer", Better.Less, 0.7, table.Rows[^1].Ours, " s"));
+        rounds.Row(table, "first answer after SIGKILL, s", "F2", Better.Less, f => f.Killed.FirstAnswer.TotalSeconds, isPrincipal: true, target: 0.3);
+        rounds.Row(table, "RSS then, MB", "F0", Better.Less, f => f.Killed.RssMegabytes, isPrincipal: true, target: 0.3);
+        rounds.Row(table, "orderly stop, s", "F2", Better.Less, f => f.Stopping.TotalSeconds);
+        rounds.Row(table, "first answer after it, s", "F2", Better.Less, f => f.Stopped.FirstAnswer.TotalSeconds);
+        rounds.Row(table, "RSS then, MB", "F0", Better.Less, f => f.Stopped.RssMegabytes);
+        rounds.Row(table, "data on disk, MB", "F0", Better.Less, f => f.DiskMegabytes);
     }
 
     private static async Task<Figures> Measure(Product product, KeySpace keys, CancellationToken cancellationToken)

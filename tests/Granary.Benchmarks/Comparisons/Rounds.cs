@@ -3,35 +3,38 @@ using Granary.Testing;
 
 namespace Granary.Benchmarks.Comparisons;
 
-/// <summary>Figures of etcd and Granary, measured in turn in several rounds.</summary>
-internal sealed class Rounds<T>(IReadOnlyList<T> etcd, IReadOnlyList<T> granary)
+/// <summary>Figures of two, mostly etcd and Granary, measured in turn in several rounds.</summary>
+internal sealed class Rounds<T>(IReadOnlyList<T> other, IReadOnlyList<T> ours)
 {
-    public IReadOnlyList<T> Etcd => etcd;
+    public IReadOnlyList<T> Other => other;
 
-    public IReadOnlyList<T> Granary => granary;
+    public IReadOnlyList<T> Ours => ours;
+
+    /// <summary>Measures etcd and Granary.</summary>
+    public static Task<Rounds<T>> Run(int count, string what, Func<Product, Task<T>> measure) => Run(count, what, Product.Etcd, Product.Granary, measure);
 
     /// <summary>Measures one after the other, and tells each as it comes.</summary>
-    public static async Task<Rounds<T>> Run(int count, string what, Func<Product, Task<T>> measure)
+    public static async Task<Rounds<T>> Run<TSubject>(int count, string what, TSubject other, TSubject ours, Func<TSubject, Task<T>> measure)
     {
-        var etcd = new List<T>();
-        var granary = new List<T>();
+        var ofOther = new List<T>();
+        var ofOurs = new List<T>();
         for (var round = 0; round < count; round++)
         {
-            etcd.Add(await Measure(Product.Etcd));
-            granary.Add(await Measure(Product.Granary));
+            ofOther.Add(await Measure(other));
+            ofOurs.Add(await Measure(ours));
         }
 
-        return new Rounds<T>(etcd, granary);
+        return new Rounds<T>(ofOther, ofOurs);
 
-        async Task<T> Measure(Product product)
+        async Task<T> Measure(TSubject subject)
         {
-            var figures = await measure(product);
-            await Console.Error.WriteLineAsync($"{product}, {what}: {figures}");
+            var figures = await measure(subject);
+            await Console.Error.WriteLineAsync($"{subject}, {what}: {figures}");
             return figures;
         }
     }
 
     /// <summary>Adds the medians of a figure to a table.</summary>
-    public void Row(ComparisonTable table, string name, string format, Better better, Func<T, double> figure, bool isPrincipal = false) =>
-        table.Row(name, format, better, Median.Of(etcd, figure), Median.Of(granary, figure), isPrincipal);
+    public void Row(ComparisonTable table, string name, string format, Better better, Func<T, double> figure, bool isPrincipal = false, double? target = null) =>
+        table.Row(name, format, better, Median.Of(other, figure), Median.Of(ours, figure), isPrincipal, target);
 }

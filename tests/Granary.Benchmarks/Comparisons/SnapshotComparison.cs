@@ -56,17 +56,17 @@ internal sealed class SnapshotComparison(CompareOptions options, Report report)
             directory.Delete(recursive: true);
         }
 
-        var table = report.Table($"Snapshot with {keys.Count} keys of {ValueBytes} B");
+        var table = report.Table($"Snapshot with {keys.Count:N0} keys of {ValueBytes} B");
         Row("size, MB", "F0", Better.Less, f => f.Megabytes);
         Row("time, s", "F2", Better.Less, f => f.Seconds);
-        Row("throughput, MB/s", "F0", Better.More, f => f.Megabytes / f.Seconds, isPrincipal: true);
+        Row("throughput, MB/s", "F0", Better.More, f => f.Megabytes / f.Seconds, isPrincipal: true, target: 1);
         Row("server CPU, s", "F2", Better.Less, f => f.CpuSeconds);
         Row("memory at its peak beyond that before, MiB", "F0", Better.Less, f => f.ExtraMebibytes);
         table.Row("restore, s", "F2", Better.Less, Median.Of(restoredByEtcdutl, r => r.Seconds), Median.Of(restoredByGranary, r => r.Seconds), isPrincipal: true);
         table.Row("copy of that file, s", "F2", Better.Neither, Median.Of(restoredByEtcdutl, r => r.CopySeconds), Median.Of(restoredByGranary, r => r.CopySeconds));
 
-        void Row(string name, string format, Better better, Func<Figures, double> figure, bool isPrincipal = false) =>
-            table.Row(name, format, better, Median.Of(ofEtcd, figure), Median.Of(ofGranary, figure), isPrincipal);
+        void Row(string name, string format, Better better, Func<Figures, double> figure, bool isPrincipal = false, double? target = null) =>
+            table.Row(name, format, better, Median.Of(ofEtcd, figure), Median.Of(ofGranary, figure), isPrincipal, target);
     }
 
     private static async Task<Server> Filled(Product product, KeySpace keys, CancellationToken cancellationToken)

@@ -62,7 +62,7 @@ internal sealed class WatchComparison(CompareOptions options, Report report)
         Percentiles pacedWith;
         using (var connection = new Connection(endpoint))
         {
-            var streams = await Watchers(connection, IdleWatchers / 1000, 1000, i => ByteString.CopyFromUtf8($"idle{i}"), cancellationToken);
+            var streams = await Watchers.Open(connection, IdleWatchers / 1000, 1000, i => ByteString.CopyFromUtf8($"idle{i}"), cancellationToken);
             bytesPerWatcher = (await ProcessSample.SettledRssBytes(server.ProcessId, cancellationToken) - before) / IdleWatchers;
             with = await Puts(endpoint, options.Duration, server.ProcessId, cancellationToken);
             pacedWith = await PacedPuts.Run(endpoint, PacedPutsPerSecond, options.Duration, cancellationToken);
@@ -73,7 +73,7 @@ internal sealed class WatchComparison(CompareOptions options, Report report)
         double bytesPerStream;
         using (var connection = new Connection(endpoint))
         {
-            var streams = await Watchers(connection, IdleWatchers, 1, i => ByteString.CopyFromUtf8($"idle{i}"), cancellationToken);
+            var streams = await Watchers.Open(connection, IdleWatchers, 1, i => ByteString.CopyFromUtf8($"idle{i}"), cancellationToken);
             bytesPerStream = (await ProcessSample.SettledRssBytes(server.ProcessId, cancellationToken) - before) / IdleWatchers;
             streams.ForEach(stream => stream.Dispose());
         }
@@ -89,7 +89,7 @@ internal sealed class WatchComparison(CompareOptions options, Report report)
     {
         using var connection = new Connection(endpoint);
         var key = ByteString.CopyFromUtf8("latency");
-        var streams = await Watchers(connection, Math.Min(watchers, 10), Math.Max(1, watchers / 10), _ => key, cancellationToken);
+        var streams = await Watchers.Open(connection, Math.Min(watchers, 10), Math.Max(1, watchers / 10), _ => key, cancellationToken);
         var arrived = Channel.CreateUnbounded<long>();
         var reading = streams.ConvertAll(stream => Task.Run(async () =>
         {
@@ -127,7 +127,7 @@ internal sealed class WatchComparison(CompareOptions options, Report report)
         var streams = new List<AsyncDuplexStreamingCall<WatchRequest, WatchResponse>>();
         foreach (var connection in connections)
         {
-            streams.AddRange(await Watchers(connection, FanOutStreams / 10, FanOutWatchers / FanOutStreams, _ => key, cancellationToken));
+            streams.AddRange(await Watchers.Open(connection, FanOutStreams / 10, FanOutWatchers / FanOutStreams, _ => key, cancellationToken));
         }
 
         var cpu = ProcessSample.Of(processId).Cpu;
@@ -154,32 +154,6 @@ internal sealed class WatchComparison(CompareOptions options, Report report)
         Array.ForEach(connections, connection => connection.Dispose());
         const double Events = (double)Puts * FanOutWatchers;
         return (Events / elapsed.TotalSeconds, cpu.TotalMicroseconds / Events);
-    }
-
-    private static async Task<List<AsyncDuplexStreamingCall<WatchRequest, WatchResponse>>> Watchers(
-        Connection connection, int streams, int perStream, Func<int, ByteString> key, CancellationToken cancellationToken)
-    {
-        var open = new List<AsyncDuplexStreamingCall<WatchRequest, WatchResponse>>();
-        foreach (var some in Enumerable.Range(0, streams).Chunk(100))
-        {
-            open.AddRange(await Task.WhenAll(some.Select(async stream =>
-            {
-                var call = connection.Watch.Watch(cancellationToken: cancellationToken);
-                for (var i = 0; i < perStream; i++)
-                {
-                    var create = new WatchCreateRequest { Key = key((stream * perStream) + i) };
-                    await call.RequestStream.WriteAsync(new WatchRequest { CreateRequest = create }, cancellationToken);
-                    if (!await call.ResponseStream.MoveNext(cancellationToken) || !call.ResponseStream.Current.Created)
-                    {
-                        throw new InvalidOperationException("A watcher was not created.");
-                    }
-                }
-
-                return call;
-            })));
-        }
-
-        return open;
     }
 
     private sealed record Figures(

@@ -17,6 +17,9 @@ internal sealed record LoadOptions
 
     public KeySpace Keys { get; init; } = new(100_000, 16, 256, 1);
 
+    /// <summary>How many such loads the server has had before. Each asks for other keys: those of the last one would be in its caches.</summary>
+    public int Turn { get; init; }
+
     public TimeSpan Warmup { get; init; } = TimeSpan.FromSeconds(3);
 
     public TimeSpan Duration { get; init; } = TimeSpan.FromSeconds(10);

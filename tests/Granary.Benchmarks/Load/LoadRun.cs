@@ -52,7 +52,7 @@ internal sealed class LoadRun : IDisposable
         var isKubernetes = options.Workload == Workload.Kubernetes;
         var leases = isKubernetes ? await LeasesOfKeys.Attach(connections, options.Keys, revisions, cancellationToken) : null;
         await using var watches = isKubernetes ? await PrefixWatches.Open(connections, options.Keys, cancellationToken) : null;
-        LoadClient[] clients = [.. Enumerable.Range(0, options.Clients).Select(number =>
+        LoadClient[] clients = [.. Enumerable.Range(options.Turn * options.Clients, options.Clients).Select(number =>
             new LoadClient(calls[number % calls.Length], options.Workload, options.Keys, number, revisions, leases))];
         var calling = Array.ConvertAll(clients, client => Task.Run(() => CallOverAndOver(client), CancellationToken.None));
         Func<LoadResult> result;

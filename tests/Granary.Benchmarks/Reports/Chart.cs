@@ -71,7 +71,7 @@ internal sealed class Chart
         _labelWidth = CharacterWidth * _groups.SelectMany(static group => group.Rows).Select(static row => row.Name.Length).Append(OtherBetter.Length).Max();
     }
 
-    private string Title => _report.Tables.Count == 0 ? "Nothing measured" : $"{Names(static table => table.Ours)} beside {Names(static table => table.Other)}";
+    private string Title => _groups.Count == 0 ? "Nothing measured" : $"{Names(static table => table.Ours)} beside {Names(static table => table.Other)}";
 
     private string OtherBetter => $"◀ {Names(static table => table.Other)} better";
 
@@ -180,7 +180,7 @@ internal sealed class Chart
             .Append(measured)
             .Append(machine));
 
-    private string Names(Func<ComparisonTable, string> name) => string.Join(", ", _report.Tables.Select(name).Distinct());
+    private string Names(Func<ComparisonTable, string> name) => string.Join(", ", _groups.Select(group => name(group.Table)).Distinct());
 
     private double At(double octaves) => PlotLeft + (PlotWidth * (_leftOctaves + octaves) / (_leftOctaves + _rightOctaves));
 

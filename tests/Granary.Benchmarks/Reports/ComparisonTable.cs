@@ -29,9 +29,19 @@ internal sealed class ComparisonTable
 
     public IReadOnlyList<TableRow> Rows => _rows;
 
-    /// <summary>Adds a figure, with its ratio.</summary>
-    public void Row(string name, string format, Better better, double other, double ours, bool isPrincipal = false) =>
+    /// <summary>What its figures are to reach.</summary>
+    public List<Target> Targets { get; } = [];
+
+    /// <summary>Adds a figure, with its ratio, and with the bound of that ratio if it has a <paramref name="target"/>.</summary>
+    public void Row(string name, string format, Better better, double other, double ours, bool isPrincipal = false, double? target = null)
+    {
+        if (target is { } bound)
+        {
+            Targets.Add(new Target(Title, name, better, bound, ours / other));
+        }
+
         Row(name, format, better, other, ours, other == 0 ? null : ours / other, isPrincipal);
+    }
 
     /// <summary>Adds a figure whose ratio is not that of the two: the median of several ratios.</summary>
     public void Row(string name, string format, Better better, double other, double ours, double? ratio, bool isPrincipal)

@@ -25,6 +25,19 @@ internal sealed class Report(Conditions conditions, TextWriter output, FileInfo?
         return table;
     }
 
+    /// <summary>Tells the targets of all tables in one, and which of them are met.</summary>
+    public void WriteTargets()
+    {
+        var targets = _tables.SelectMany(static table => table.Targets).ToList();
+        if (targets.Count > 0)
+        {
+            output.WriteLine();
+            output.WriteLine($"### Targets: {targets.Count(static target => target.IsMet)} of {targets.Count} met");
+            output.WriteLine(Target.Heading);
+            targets.ForEach(output.WriteLine);
+        }
+    }
+
     /// <summary>Writes the files. Each row does it too: whatever ends the run, what was measured until then is there.</summary>
     public void Save()
     {
