@@ -61,8 +61,15 @@ public sealed class PackageTests : IDisposable
             [Path.Combine(_directory, "built", "example.dll"), $"--data-dir={_directory}/data", $"--listen-client-urls={address}", $"--advertise-client-urls={address}"]);
         try
         {
-            await using var client = new GranaryClient(address);
-            await client.PutAsync("names/ann", "", cancellationToken: Stop);
+            // The first call waits for the program's start. None of it is compiled ahead of time, and other suites run beside it.
+            await using var client = new GranaryClient(new GranaryClientOptions { Endpoints = { address }, CallTimeout = TimeSpan.FromMinutes(2) });
+            var put = client.PutAsync("names/ann", "", cancellationToken: Stop);
+            if (await Task.WhenAny(put, example.WaitForExitAsync(Stop)) != put)
+            {
+                Assert.Fail($"The example has ended: {await example.StandardError.ReadToEndAsync(Stop)}");
+            }
+
+            await put;
             await Eventually.Holds(
                 "she is greeted",
                 async () => (await client.GetAsync("greetings/ann", Stop))?.Value.ToString() == "Hello ann!",
