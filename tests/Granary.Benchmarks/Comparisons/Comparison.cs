@@ -8,8 +8,9 @@ namespace Granary.Benchmarks.Comparisons;
 internal sealed class Comparison(CompareOptions options, Report report)
 {
     public const int Keys = 100_000;
+    public const int ValueBytes = 256;
 
-    public static KeySpace KeySpace(int keys) => new(keys, keyBytes: 16, valueBytes: 256, seed: 1);
+    public static KeySpace KeySpace(int keys) => new(keys, keyBytes: 16, ValueBytes, seed: 1);
 
     public async Task Run(IEnumerable<Case> cases, CancellationToken cancellationToken)
     {

@@ -12,8 +12,6 @@ namespace Granary.Benchmarks.Comparisons;
 /// <summary>Fills etcd and Granary with the same keys, ends them abruptly and in order, and times their way back.</summary>
 internal sealed class RestartComparison(CompareOptions options, Report report)
 {
-    private const int ValueBytes = 256;
-
     private static readonly TimeSpan Deadline = TimeSpan.FromMinutes(2);
     private static readonly TimeSpan BetweenAttempts = TimeSpan.FromMilliseconds(2);
 
@@ -22,10 +20,10 @@ internal sealed class RestartComparison(CompareOptions options, Report report)
 
     public async Task Run(CancellationToken cancellationToken)
     {
-        var keys = new KeySpace(options.RestartKeys, keyBytes: 16, ValueBytes, seed: 1);
+        var keys = Comparison.KeySpace(options.RestartKeys);
         var rounds = await Rounds<Figures>.Run(options.Rounds, "restart", product => Measure(product, keys, cancellationToken));
 
-        var table = report.Table($"Restart with {keys.Count:N0} keys of {ValueBytes} B");
+        var table = report.Table($"Restart with {keys.Count:N0} keys of {Comparison.ValueBytes} B");
         rounds.Row(table, "filling, s", "F1", Better.Less, f => f.Filling.TotalSeconds);
         rounds.Row(table, "RSS when filled, MB", "F0", Better.Less, f => f.FilledRssMegabytes, target: 0.3);
         rounds.Row(table, "first answer of an empty server, s", "F2", Better.Less, f => f.Empty.FirstAnswer.TotalSeconds);

@@ -13,7 +13,6 @@ namespace Granary.Benchmarks.Comparisons;
 /// </summary>
 internal sealed class SnapshotComparison(CompareOptions options, Report report)
 {
-    private const int ValueBytes = 256;
     private const double Megabyte = 1_000_000;
 
     // The first ones find a cold runtime and a cold cache.
@@ -23,7 +22,7 @@ internal sealed class SnapshotComparison(CompareOptions options, Report report)
 
     public async Task Run(CancellationToken cancellationToken)
     {
-        var keys = new KeySpace(options.RestartKeys, keyBytes: 16, ValueBytes, seed: 1);
+        var keys = Comparison.KeySpace(options.RestartKeys);
         await using var etcd = await Filled(Product.Etcd, keys, cancellationToken);
         await using var granary = await Filled(Product.Granary, keys, cancellationToken);
         var ofEtcd = new List<Figures>();
@@ -56,7 +55,7 @@ internal sealed class SnapshotComparison(CompareOptions options, Report report)
             directory.Delete(recursive: true);
         }
 
-        var table = report.Table($"Snapshot with {keys.Count:N0} keys of {ValueBytes} B");
+        var table = report.Table($"Snapshot with {keys.Count:N0} keys of {Comparison.ValueBytes} B");
         Row("size, MB", "F0", Better.Less, f => f.Megabytes);
         Row("time, s", "F2", Better.Less, f => f.Seconds);
         Row("throughput, MB/s", "F0", Better.More, f => f.Megabytes / f.Seconds, isPrincipal: true, target: 1);

@@ -31,8 +31,6 @@ internal sealed class WatchComparison(CompareOptions options, Report report)
         rounds.Row(table, "put→event, 100 watchers, p99, ms", "F3", Better.Less, f => f.Hundred.P99);
         rounds.Row(table, $"events/s, {FanOutWatchers} watchers of one key on {FanOutStreams} streams", "F0", Better.More, f => f.EventsPerSecond, isPrincipal: true);
         rounds.Row(table, "server CPU, µs/event", "F2", Better.Less, f => f.CpuPerEvent);
-        rounds.Row(table, $"puts/s, 100 clients, no watcher", "F0", Better.More, f => f.Without.RequestsPerSecond);
-        rounds.Row(table, $"puts/s, 100 clients, {IdleWatchers} idle watchers", "F0", Better.More, f => f.With.RequestsPerSecond);
         rounds.Row(table, $"{PacedPutsPerSecond} puts/s, no watcher, p50, ms", "F3", Better.Less, f => f.PacedWithout.P50);
         rounds.Row(table, $"{PacedPutsPerSecond} puts/s, {IdleWatchers} idle watchers, p50, ms", "F3", Better.Less, f => f.PacedWith.P50);
         rounds.Row(table, $"{PacedPutsPerSecond} puts/s, no watcher, p99, ms", "F3", Better.Less, f => f.PacedWithout.P99);
@@ -54,17 +52,14 @@ internal sealed class WatchComparison(CompareOptions options, Report report)
         var hundred = await Latency(endpoint, writer, 100, 1000, cancellationToken);
         var (eventsPerSecond, cpuPerEvent) = await FanOut(endpoint, server.ProcessId, cancellationToken);
 
-        var without = await Puts(endpoint, options.Duration, server.ProcessId, cancellationToken);
         var pacedWithout = await PacedPuts.Run(endpoint, PacedPutsPerSecond, options.Duration, cancellationToken);
         var before = await ProcessSample.SettledRssBytes(server.ProcessId, cancellationToken);
         double bytesPerWatcher;
-        LoadResult with;
         Percentiles pacedWith;
         using (var connection = new Connection(endpoint))
         {
             var streams = await Watchers.Open(connection, IdleWatchers / 1000, 1000, i => ByteString.CopyFromUtf8($"idle{i}"), cancellationToken);
             bytesPerWatcher = (await ProcessSample.SettledRssBytes(server.ProcessId, cancellationToken) - before) / IdleWatchers;
-            with = await Puts(endpoint, options.Duration, server.ProcessId, cancellationToken);
             pacedWith = await PacedPuts.Run(endpoint, PacedPutsPerSecond, options.Duration, cancellationToken);
             streams.ForEach(stream => stream.Dispose());
         }
@@ -78,7 +73,7 @@ internal sealed class WatchComparison(CompareOptions options, Report report)
             streams.ForEach(stream => stream.Dispose());
         }
 
-        return new Figures(one, hundred, eventsPerSecond, cpuPerEvent, without, with, pacedWithout, pacedWith, bytesPerWatcher, bytesPerStream);
+        return new Figures(one, hundred, eventsPerSecond, cpuPerEvent, pacedWithout, pacedWith, bytesPerWatcher, bytesPerStream);
     }
 
     private static Task<LoadResult> Puts(Uri endpoint, TimeSpan duration, int processId, CancellationToken cancellationToken) => LoadRun.Run(
@@ -161,8 +156,6 @@ internal sealed class WatchComparison(CompareOptions options, Report report)
         Percentiles Hundred,
         double EventsPerSecond,
         double CpuPerEvent,
-        LoadResult Without,
-        LoadResult With,
         Percentiles PacedWithout,
         Percentiles PacedWith,
         double BytesPerWatcher,
