@@ -5,7 +5,8 @@ namespace Granary.Log.Engines.Embedded;
 /// <summary>Owns the empty segments of a log: prepares them on a thread of its own, ahead of need, and gives them out.</summary>
 internal sealed partial class SpareSegments : IDisposable
 {
-    private const int ZeroBytes = 1 << 20;
+    // Linux caches a file in pieces as large as its first writes, and each flush goes through all blocks of a piece: with a MiB it takes a tenth longer.
+    private const int ZeroBytes = 64 << 10;
 
     private readonly SegmentLogOptions _options;
     private readonly ILogFiles _files;
