@@ -39,9 +39,11 @@ public sealed class TraceTests
             put.Order(StringComparer.Ordinal).OrderByDescending(line => line.StartsWith("rpc", StringComparison.Ordinal)));
 
         var range = await Traced(receiver, headers => server.Kv.RangeAsync(new RangeRequest { Key = key }, headers, cancellationToken: Stop).ResponseAsync, spans: 3);
-        Assert.Equal(
-            ["IKeyRangeReaderGrain/Range < rpc", "evaluate < IKeyRangeReaderGrain/Range", "rpc < client"],
-            range.Order(StringComparer.Ordinal));
+        Assert.Equal(["KeyReads/Range < rpc", "evaluate < KeyReads/Range", "rpc < client"], range.Order(StringComparer.Ordinal));
+
+        var several = new RangeRequest { Key = key, RangeEnd = ByteString.CopyFromUtf8("l") };
+        var scan = await Traced(receiver, headers => server.Kv.RangeAsync(several, headers, cancellationToken: Stop).ResponseAsync, spans: 3);
+        Assert.Equal(["IKeyRangeReaderGrain/Range < rpc", "evaluate < IKeyRangeReaderGrain/Range", "rpc < client"], scan.Order(StringComparer.Ordinal));
 
         var request = new TxnRequest { Success = { new RequestOp { RequestPut = new PutRequest { Key = key } } } };
         var txn = await Traced(receiver, headers => server.Kv.TxnAsync(request, headers, cancellationToken: Stop).ResponseAsync, spans: 5);

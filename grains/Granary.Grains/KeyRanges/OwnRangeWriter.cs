@@ -76,13 +76,14 @@ internal sealed class OwnRangeWriter(IKeyRangeGrain grain, WriteQueue queue, Rep
     /// <summary>Looks up the pairs that a write replaces, on the caller's thread: the range's grain, which needs them for one write after the other, then finds them at hand.</summary>
     private void Prefetch(IMessage request)
     {
-        using var view = replica.View();
         if (request is PutRequest put)
         {
+            using var view = replica.View();
             Prefetch(view, put);
         }
         else if (request is TxnRequest txn)
         {
+            using var view = replica.View();
             foreach (var op in txn.Success)
             {
                 if (op.RequestPut is { } one)

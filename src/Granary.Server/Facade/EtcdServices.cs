@@ -1,5 +1,6 @@
 using Granary.Protos;
 using Granary.Server.Configuration;
+using Grpc.Reflection;
 using ServiceDescriptor = Google.Protobuf.Reflection.ServiceDescriptor;
 
 namespace Granary.Server.Facade;
@@ -58,6 +59,8 @@ internal static class EtcdServices
         services.AddSingleton<MaintenanceService>();
         services.AddSingleton<ClusterService>();
         services.AddSingleton<AuthService>();
+        services.AddSingleton(static _ => new ReflectionServiceImpl(All));
+        services.AddSingleton(static _ => new ReflectionV1ServiceImpl(All));
     }
 
     /// <summary>Serves them.</summary>
@@ -74,7 +77,8 @@ internal static class EtcdServices
         app.MapGrpcHealthChecksService();
         if (options.EnableGrpcReflection)
         {
-            app.MapGrpcReflectionService();
+            app.MapGrpcService<ReflectionServiceImpl>();
+            app.MapGrpcService<ReflectionV1ServiceImpl>();
         }
     }
 }

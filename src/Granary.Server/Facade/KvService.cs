@@ -18,7 +18,7 @@ internal sealed class KvService(
     public override async Task<RangeResponse> Range(RangeRequest request, ServerCallContext context)
     {
         CallErrors.ThrowIf(RequestChecks.Check(request) ?? OfLearner(request));
-        using var span = GrainTrace.StartCall("IKeyRangeReaderGrain/Range");
+        using var span = GrainTrace.StartCall(request.RangeEnd.IsEmpty ? "KeyReads/Range" : "IKeyRangeReaderGrain/Range");
         var share = request.RangeEnd.IsEmpty || request.CountOnly ? null : LargeAnswers.Share(budget, context, RangeEvaluation.IsAsRead(request));
         try
         {
@@ -57,7 +57,7 @@ internal sealed class KvService(
         using var span = GrainTrace.StartCall("IKeyRangeGrain/Put");
         try
         {
-            await CheckQuota(quota.Check, request, context);
+            await CheckQuota(Quota.CostOf(request), context);
             CallErrors.ThrowIf(RequestChecks.Check(request));
             var caller = callers.Of(context);
             size.Check(request);
@@ -70,8 +70,7 @@ internal sealed class KvService(
     }
 
     // Who is refused further down must not be the one for whom the alarm goes up.
-    private ValueTask CheckQuota<TRequest>(Func<TRequest, ValueTask> check, TRequest request, ServerCallContext context) =>
-        callers.IsUser(context) ? check(request) : default;
+    private ValueTask CheckQuota(long cost, ServerCallContext context) => callers.IsUser(context) ? quota.Check(cost) : default;
 
     public override async Task<DeleteRangeResponse> DeleteRange(DeleteRangeRequest request, ServerCallContext context)
     {
@@ -99,7 +98,7 @@ internal sealed class KvService(
         var share = Keyspace.Reads(request) ? LargeAnswers.Share(budget, context) : null;
         try
         {
-            await CheckQuota(quota.Check, request, context);
+            await CheckQuota(Quota.CostOf(request), context);
             CallErrors.ThrowIf(RequestChecks.Check(request, options.MaxTxnOps));
             var caller = callers.Of(context);
             CheckSize(request);
@@ -133,7 +132,7 @@ internal sealed class KvService(
     {
         if (callers.IsUser(caller))
         {
-            await quota.Check(request);
+            await quota.Check(Quota.CostOf(request));
         }
 
         EtcdException.ThrowIf(RequestChecks.Check(request, options.MaxTxnOps));

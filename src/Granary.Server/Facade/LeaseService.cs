@@ -122,7 +122,7 @@ internal sealed class LeaseService(
     /// <summary>Grants a lease, with an id of ours when the request names none.</summary>
     public async Task<LeaseGrantResponse> Grant(LeaseGrantRequest request, Caller caller, CancellationToken cancellationToken)
     {
-        await quota.Check(request);
+        await quota.Check(Quota.CostOf(request));
         while (true)
         {
             var named = request.ID != 0 ? request : new LeaseGrantRequest { ID = (long)RandomId.New(), TTL = request.TTL };

@@ -11,6 +11,7 @@ internal static class LibraryStatuses
 {
     private const string Status = "grpc-status";
     private const string Message = "grpc-message";
+    private const string Ok = "0";
 
     // Our services map every exception themselves: what the library reports so comes from before them.
     private const string Unmapped = "Exception was thrown by handler.";
@@ -20,7 +21,7 @@ internal static class LibraryStatuses
     {
         // A stream that has begun tells at its end.
         var told = context.Response.HasStarted ? context.Features.Get<IHttpResponseTrailersFeature>()?.Trailers : context.Response.Headers;
-        if (told is null || !told.TryGetValue(Status, out var status))
+        if (told is null || !told.TryGetValue(Status, out var status) || status == Ok)
         {
             return;
         }

@@ -25,13 +25,15 @@ internal sealed partial class Quota(
     private bool _isRaising;
     private long _measuredAt = long.MinValue;
 
-    public ValueTask Check(PutRequest request) => Check(CostOf(request));
+    public static long CostOf(PutRequest request) => request.Key.Length + request.Value.Length + PairBytes;
 
-    public ValueTask Check(TxnRequest request) => Check(CostOf(request));
+    public static long CostOf(TxnRequest request) => Math.Max(CostOf(request.Success), CostOf(request.Failure));
 
-    public ValueTask Check(LeaseGrantRequest _) => Check(LeaseBytes);
+    public static long CostOf(LeaseGrantRequest _) => LeaseBytes;
 
-    private ValueTask Check(long cost)
+    /// <param name="cost">Bytes that a request may add to the store.</param>
+    /// <exception cref="EtcdException">There is no room for them.</exception>
+    public ValueTask Check(long cost)
     {
         if (cost == 0)
         {
@@ -90,10 +92,6 @@ internal sealed partial class Quota(
         Interlocked.Exchange(ref _sizeBytes, size);
         return size;
     }
-
-    private static long CostOf(PutRequest request) => request.Key.Length + request.Value.Length + PairBytes;
-
-    private static long CostOf(TxnRequest request) => Math.Max(CostOf(request.Success), CostOf(request.Failure));
 
     private static long CostOf(RepeatedField<RequestOp> branch)
     {

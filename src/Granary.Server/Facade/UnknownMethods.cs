@@ -15,8 +15,7 @@ internal sealed class UnknownMethods(RequestDelegate next, IReadOnlyList<Service
     public Task Invoke(HttpContext context)
     {
         var path = context.Request.Path.Value!;
-        if (_methods.Contains(path)
-            || context.Request.ContentType?.StartsWith("application/grpc", StringComparison.OrdinalIgnoreCase) is not true)
+        if (_methods.Contains(path))
         {
             return next(context);
         }

@@ -83,14 +83,13 @@ internal static class WebComposition
             grpc.MaxSendMessageSize = null;
             grpc.EnableDetailedErrors = false;
 
-            // They are answered before routing, which else would take every call apart for them.
+            // UnknownMethods answers them.
             grpc.IgnoreUnknownServices = true;
             if (options.AuditLog is not null)
             {
                 grpc.Interceptors.Add<AuditInterceptor>();
             }
         });
-        builder.Services.AddGrpcReflection();
         builder.Services.AddGrpcHealthChecks(health => health.UseHealthChecksCache = false)
             .AddCheck<ReadinessHealthCheck>("readiness", HealthStatus.Unhealthy);
         builder.Services.AddGranaryTracing(options.Tracing);
@@ -117,8 +116,7 @@ internal static class WebComposition
             app.UseMiddleware<LearnerCalls>();
         }
 
-        app.UseRouting();
-        app.MapEtcdServices(options);
+        app.Run(new MethodTable(app.Services, routes => routes.MapEtcdServices(options)).Serve);
         await silo;
         app.Services.BeginInstruments();
         return app;

@@ -77,8 +77,9 @@ public sealed record AppliedCommit(long Revision, IReadOnlyList<Effect> Effects,
     private static long Size(IReadOnlyList<Effect> effects)
     {
         var size = (long)OverheadBytes;
-        foreach (var effect in effects)
+        for (var i = 0; i < effects.Count; i++)
         {
+            var effect = effects[i];
             size += OverheadBytes + effect.Pair.Key.Length + effect.Pair.Value.Length + (effect.Previous?.Value.Length ?? 0);
         }
 
