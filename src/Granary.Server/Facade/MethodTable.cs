@@ -2,10 +2,7 @@ using System.Collections.Frozen;
 
 namespace Granary.Server.Facade;
 
-/// <summary>
-/// Gives each gRPC call to the method that its path names. A table is all that takes: ASP.NET's routing compiles a matcher for patterns, and the first call
-/// would wait for that.
-/// </summary>
+/// <summary>Gives each gRPC call to the method that its path names. No path has a pattern, so a table takes the place of ASP.NET's routing.</summary>
 internal sealed class MethodTable
 {
     private readonly FrozenDictionary<string, RouteEndpoint> _methods;
