@@ -4,13 +4,13 @@ using Google.Protobuf;
 
 namespace Granary.Benchmarks.Load;
 
-/// <summary>The keys and values of a load, made once: the same for the same seed.</summary>
+/// <summary>The keys and values of a load: the same for the same seed.</summary>
 internal sealed class KeySpace
 {
     // Different enough that no server gains by seeing the same value twice in a row.
     private const int Values = 64;
 
-    private readonly ByteString[] _keys;
+    private readonly byte[] _firstKey;
     private readonly ByteString[] _values = new ByteString[Values];
 
     public KeySpace(int keys, int keyBytes, int valueBytes, int seed)
@@ -21,17 +21,9 @@ internal sealed class KeySpace
         ArgumentOutOfRangeException.ThrowIfLessThan(keyBytes, digits);
 
         Seed = seed;
-        _keys = new ByteString[keys];
-        var text = new byte[keyBytes];
-        for (var i = 0; i < keys; i++)
-        {
-            text.AsSpan().Fill((byte)'k');
-            var number = i.ToString(CultureInfo.InvariantCulture).PadLeft(digits, '0');
-            Encoding.ASCII.GetBytes(number, text.AsSpan(keyBytes - digits));
-            _keys[i] = ByteString.CopyFrom(text);
-        }
-
-        Prefixes = [.. Enumerable.Range('0', 10).Select(digit => ByteString.CopyFrom([.. _keys[0].Span[..(keyBytes - digits)], (byte)digit]))];
+        Count = keys;
+        _firstKey = Encoding.ASCII.GetBytes(new string('0', digits).PadLeft(keyBytes, 'k'));
+        Prefixes = [.. Enumerable.Range('0', 10).Select(digit => ByteString.CopyFrom([.. _firstKey[..^digits], (byte)digit]))];
 
         var random = new Random(seed);
         var value = new byte[valueBytes];
@@ -44,12 +36,22 @@ internal sealed class KeySpace
 
     public int Seed { get; }
 
-    public int Count => _keys.Length;
+    public int Count { get; }
 
     /// <summary>Those that together all keys begin with: one for each first digit.</summary>
     public IReadOnlyList<ByteString> Prefixes { get; }
 
-    public ByteString Key(int index) => _keys[index];
+    /// <summary>Makes a key. None is kept: with millions of them the garbage collector would hold up the load, and the server would be blamed.</summary>
+    public ByteString Key(int index)
+    {
+        byte[] key = [.. _firstKey];
+        for (var place = key.Length - 1; index > 0; place--, index /= 10)
+        {
+            key[place] += (byte)(index % 10);
+        }
+
+        return UnsafeByteOperations.UnsafeWrap(key);
+    }
 
     public ByteString Value(int index) => _values[index % Values];
 }

@@ -5,7 +5,7 @@ namespace Granary.Benchmarks.Reports;
 
 /// <summary>
 /// A picture of a report's principal rows: a bar for each, on a logarithmic scale, to the right of the line at 1× where ours is the better one
-/// and to the left where the other one is. It is SVG for light and dark pages.
+/// and to the left where the other one is. A report without principal rows shows all. It is SVG for light and dark pages.
 /// </summary>
 internal sealed class Chart
 {
@@ -62,8 +62,9 @@ internal sealed class Chart
     public Chart(Report report)
     {
         _report = report;
+        var hasPrincipal = report.Tables.Any(static table => table.Rows.Any(static row => row.IsPrincipal));
         _groups = [.. report.Tables
-            .Select(static table => (table, (IReadOnlyList<TableRow>)[.. table.Rows.Where(static row => row.IsPrincipal && row.Better != Better.Neither)]))
+            .Select(table => (table, (IReadOnlyList<TableRow>)[.. table.Rows.Where(row => (row.IsPrincipal || !hasPrincipal) && row.Better != Better.Neither)]))
             .Where(static group => group.Item2.Count > 0)];
         var octaves = _groups.SelectMany(static group => group.Rows).Select(static row => Math.Log2(row.Gain ?? 1)).Append(0).ToArray();
         _leftOctaves = Math.Max(1, -octaves.Min());
