@@ -12,35 +12,8 @@ namespace Granary.Mvcc.Evaluation;
 /// </summary>
 internal static class TxnKeyOverlap
 {
-    // To compare so many keys each with each is quicker than to make a set of them.
-    private const int FewOps = 16;
-
-    public static EtcdError? Check(TxnRequest request) => Check(request.Success) ?? Check(request.Failure);
-
-    private static EtcdError? Check(RepeatedField<RequestOp> branch) => IsPlain(branch) ? null : CheckBranch(branch, out _);
-
-    /// <summary>Whether a branch is a few ranges and puts of different keys, as nearly all are.</summary>
-    private static bool IsPlain(RepeatedField<RequestOp> branch)
-    {
-        for (var i = 0; i < branch.Count; i++)
-        {
-            if (i == FewOps || branch[i].RequestCase is not (RequestOp.RequestOneofCase.RequestPut or RequestOp.RequestOneofCase.RequestRange))
-            {
-                return false;
-            }
-
-            var key = branch[i].RequestPut?.Key;
-            for (var before = 0; key is not null && before < i; before++)
-            {
-                if (key == branch[before].RequestPut?.Key)
-                {
-                    return false;
-                }
-            }
-        }
-
-        return true;
-    }
+    public static EtcdError? Check(TxnRequest request) =>
+        CheckBranch(request.Success, out _) ?? CheckBranch(request.Failure, out _);
 
     private static EtcdError? CheckBranch(RepeatedField<RequestOp> branch, out Touched touched)
     {
