@@ -74,14 +74,20 @@ public sealed class AnswerShare : IDisposable
         return true;
     }
 
-    /// <summary>As <see cref="TryGrowTo"/>, for those who are deep in the reading.</summary>
-    /// <exception cref="NoRoomException">There is no room.</exception>
-    public void MustGrowTo(long bytes)
+    /// <summary>
+    /// A callback for one reading of the answer, which is told the bytes of each further piece. It throws a <see cref="NoRoomException"/> where
+    /// <see cref="TryGrowTo"/> returns false.
+    /// </summary>
+    public Action<long> NewCounter()
     {
-        if (!TryGrowTo(bytes))
+        var bytes = 0L;
+        return more =>
         {
-            throw new NoRoomException();
-        }
+            if (!TryGrowTo(bytes += more))
+            {
+                throw new NoRoomException();
+            }
+        };
     }
 
     /// <summary>Says how many bytes the answer has by now.</summary>

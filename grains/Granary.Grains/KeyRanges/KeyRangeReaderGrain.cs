@@ -89,12 +89,11 @@ internal sealed class KeyRangeReaderGrain(Replica replica, ScanSlots slots) : Gr
 
         TxnResponse? Evaluate()
         {
-            var bytes = 0L;
             try
             {
                 using var view = replica.View();
                 EtcdException.ThrowIf(AccessRules.Check(view, caller, request));
-                var response = new BatchEvaluation(view) { OnRead = more => share?.MustGrowTo(bytes += more) }.Txn(request, cancellationToken);
+                var response = new BatchEvaluation(view) { OnRead = share?.NewCounter() }.Txn(request, cancellationToken);
                 KeyRangeMetrics.Txns.Add(1);
                 share?.EndReading();
                 return response;

@@ -63,7 +63,7 @@ internal sealed class PendingWrite : IDisposable
     public bool TryDecide(BatchEvaluation evaluation)
     {
         (_answer, _error) = (null, null);
-        evaluation.OnRead = _share is null ? null : Growing(_share);
+        evaluation.OnRead = _share?.NewCounter();
         using var span = Tracing.GrainTrace.StartWork("evaluate", Trace);
         try
         {
@@ -103,13 +103,6 @@ internal sealed class PendingWrite : IDisposable
     public void Fail(Exception exception) => _completion.TrySetException(exception);
 
     public void Dispose() => _registration.Dispose();
-
-    // A method of its own, so that a write without a share allocates no closure.
-    private static Action<long> Growing(AnswerShare share)
-    {
-        var bytes = 0L;
-        return more => share.MustGrowTo(bytes += more);
-    }
 
     private void Leave()
     {

@@ -8,7 +8,8 @@ namespace Granary.Server.Facade;
 /// <summary>The gRPC services of this server.</summary>
 internal static class EtcdServices
 {
-    private static readonly ServiceDescriptor[] Api =
+    /// <summary>All that can be served, by what describes them.</summary>
+    public static readonly IReadOnlyList<ServiceDescriptor> All =
     [
         KV.Descriptor,
         Protos.Watch.Descriptor,
@@ -19,19 +20,9 @@ internal static class EtcdServices
         Protos.Cluster.Descriptor,
         Protos.Auth.Descriptor,
         Grpc.Health.V1.Health.Descriptor,
-    ];
-
-    private static readonly ServiceDescriptor[] Reflection =
-    [
         Grpc.Reflection.V1Alpha.ServerReflection.Descriptor,
         Grpc.Reflection.V1.ServerReflection.Descriptor,
     ];
-
-    /// <summary>All that can be served, by what describes them.</summary>
-    public static readonly IReadOnlyList<ServiceDescriptor> All = [.. Api, .. Reflection];
-
-    /// <summary>Those that are served.</summary>
-    public static IReadOnlyList<ServiceDescriptor> Served(ServerOptions options) => options.EnableGrpcReflection ? All : Api;
 
     /// <summary>Adds the services and what they share.</summary>
     public static void AddEtcdServices(this IServiceCollection services)

@@ -1,4 +1,5 @@
 using System.Collections.Frozen;
+using Grpc.Core;
 
 namespace Granary.Server.Facade;
 
@@ -16,8 +17,23 @@ internal sealed class MethodTable
         _methods = routes.DataSources.SelectMany(static source => source.Endpoints).Cast<RouteEndpoint>().ToFrozenDictionary(static method => method.RoutePattern.RawText!);
     }
 
-    /// <summary>Serves a call that <see cref="UnknownMethods"/> has let through.</summary>
-    public Task Serve(HttpContext context)
+    /// <summary>Finds the method of a call and goes on. A call of no method is answered in etcd's words, before anything else looks at it.</summary>
+    public Task Find(HttpContext context, RequestDelegate next)
+    {
+        var path = context.Request.Path.Value!;
+        if (!_methods.TryGetValue(path, out var method))
+        {
+            EndedCall.Write(context, StatusCode.Unimplemented, WhyUnknown(path));
+            return Task.CompletedTask;
+        }
+
+        // The call's span is named after it.
+        context.SetEndpoint(method);
+        return next(context);
+    }
+
+    /// <summary>Serves a call by the method that <see cref="Find"/> has found.</summary>
+    public static Task Serve(HttpContext context)
     {
         if (!HttpMethods.IsPost(context.Request.Method))
         {
@@ -26,11 +42,21 @@ internal sealed class MethodTable
             return Task.CompletedTask;
         }
 
-        var method = _methods[context.Request.Path.Value!];
+        return context.GetEndpoint()!.RequestDelegate!(context);
+    }
 
-        // The call's span is named after it.
-        context.SetEndpoint(method);
-        return method.RequestDelegate!(context);
+    private string WhyUnknown(string path)
+    {
+        var slash = path.LastIndexOf('/');
+        if (slash <= 0)
+        {
+            return $"malformed method name: \"{path}\"";
+        }
+
+        var (service, prefix) = (path[1..slash], path[..(slash + 1)]);
+        return _methods.Keys.Any(known => known.StartsWith(prefix, StringComparison.Ordinal))
+            ? $"unknown method {path[prefix.Length..]} for service {service}"
+            : $"unknown service {service}";
     }
 
     private sealed class Routes(IServiceProvider services) : IEndpointRouteBuilder

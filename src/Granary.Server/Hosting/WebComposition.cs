@@ -83,7 +83,7 @@ internal static class WebComposition
             grpc.MaxSendMessageSize = null;
             grpc.EnableDetailedErrors = false;
 
-            // UnknownMethods answers them.
+            // MethodTable answers them.
             grpc.IgnoreUnknownServices = true;
             if (options.AuditLog is not null)
             {
@@ -108,7 +108,7 @@ internal static class WebComposition
         var serveMetrics = metrics.Build();
         app.Use(grpc => ActivatorUtilities.CreateInstance<HttpFront>(app.Services, grpc, serveMetrics).Serve);
         var options = app.Services.GetRequiredService<ServerOptions>();
-        app.UseMiddleware<UnknownMethods>(EtcdServices.Served(options));
+        app.Use(new MethodTable(app.Services, routes => routes.MapEtcdServices(options)).Find);
         app.UseMiddleware<ServedCalls>();
         app.UseMiddleware<RequiredLeader>();
         if (options.Engine == Engine.Postgres)
@@ -116,7 +116,7 @@ internal static class WebComposition
             app.UseMiddleware<LearnerCalls>();
         }
 
-        app.Run(new MethodTable(app.Services, routes => routes.MapEtcdServices(options)).Serve);
+        app.Run(MethodTable.Serve);
         await silo;
         app.Services.BeginInstruments();
         return app;
