@@ -1,4 +1,5 @@
 using Granary.Storage.Stores;
+using Granary.Storage.Stores.Lagging;
 using Granary.Storage.Stores.Memory;
 using Granary.Storage.Stores.Rocks;
 
@@ -7,12 +8,15 @@ namespace Granary.Storage.Tests;
 /// <summary>A store of either kind in a place of its own, gone when disposed.</summary>
 public sealed class StorePlace(bool onDisk) : IDisposable
 {
+    // So small that a short history is partly in RocksDB, and partly in front of it.
+    private const int TableBytes = 4 << 10;
+
     private readonly string _directory = Path.Combine(Path.GetTempPath(), "granary-store-" + Guid.NewGuid().ToString("N"));
 
     public string StoreDirectory => _directory;
 
     public IStore Open() => onDisk
-        ? new RocksStore(new RocksStoreOptions { Directory = _directory, MemtableBytes = 1 << 20, ValueCacheBytes = 256 << 10 })
+        ? new LaggingStore(new RocksStore(new RocksStoreOptions { Directory = _directory, MemtableBytes = 1 << 20, ValueCacheBytes = 256 << 10 }), TableBytes)
         : new MemoryStore();
 
     public void Dispose()

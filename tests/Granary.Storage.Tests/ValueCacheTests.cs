@@ -89,18 +89,22 @@ public sealed class ValueCacheTests
     [Fact]
     public void A_write_that_failed_leaves_nothing()
     {
-        using var cache = new ValueCache(CacheBytes);
-        cache.Put("a"u8, "before"u8, write: 1);
-        cache.Put("b"u8, "before"u8, write: 1);
-        var changes = new RocksBatch(numbers: []);
-        changes.Put(Family.Latest, "a"u8, "never"u8);
-        changes.Delete(Family.Latest, "b"u8);
-        changes.Put(Family.Latest, "c"u8, "never"u8);
-        changes.ApplyTo(cache, write: 2);
-        changes.TakeBack(cache, write: 2);
-        foreach (var key in "abc")
+        using var place = new StorePlace(onDisk: true);
+        var options = new RocksStoreOptions { Directory = place.StoreDirectory, ValueCacheBytes = CacheBytes };
+        using (var writable = new RocksStore(options))
         {
-            Assert.False(cache.TryRead([(byte)key], upTo: 2, 0, static (value, _) => value.ToArray(), out _));
+            Apply(writable, new Step('p', 1, [1]));
+            Apply(writable, new Step('p', 2, [2]));
+            writable.Flush();
+        }
+
+        using var store = new RocksStore(options with { ReadOnly = true });
+        foreach (var step in (Step[])[new('p', 1, [9]), new('d', 2, []), new('p', 3, [9])])
+        {
+            Assert.Throws<RocksException>(() => Apply(store, step));
+
+            // As a snapshot would ask that is taken behind the next write.
+            Assert.False(store.Cache!.TryRead(Key(step.Key), upTo: long.MaxValue, 0, static (value, _) => value.ToArray(), out _));
         }
     }
 

@@ -11,10 +11,12 @@ public sealed class KeyComparer : IComparer<ByteString>, IEqualityComparer<ByteS
 
     public bool Equals(ByteString? x, ByteString? y) => x!.Span.SequenceEqual(y!.Span);
 
-    public int GetHashCode(ByteString obj)
+    public int GetHashCode(ByteString obj) => HashOf(obj.Span);
+
+    public static int HashOf(ReadOnlySpan<byte> key)
     {
         var hash = new HashCode();
-        hash.AddBytes(obj.Span);
+        hash.AddBytes(key);
         return hash.ToHashCode();
     }
 }

@@ -159,7 +159,7 @@ internal static class Flags
             (o, v) => o with { WatchStreamBufferBytes = FlagValues.PositiveInt(v) }, IsOwn: true),
         new("answer-memory-bytes", "Memory that large answers may take together; a further one waits its turn (default: 1 GiB, or a quarter of the memory if that is less).",
             (o, v) => o with { AnswerMemoryBytes = FlagValues.PositiveLong(v) }, IsOwn: true),
-        new("store-memory-bytes", "Memory that the store may take of its own: a third for what is to be written to files, a quarter for the newest pairs, the rest for what was read from files (default: 192 MiB).",
+        new("store-memory-bytes", "Memory that the store may take of its own: a third for what is to be written to files, a quarter for the newest pairs, up to 16 MiB for the newest writes, the rest for what was read from files (default: 192 MiB).",
             (o, v) => o with { StoreMemoryBytes = StoreMemoryBytes(v) }, IsOwn: true),
         new("initial-range-splits", "Keys at which a new keyspace parts into ranges, comma-separated (default: none, one range).",
             (o, v) => o with { InitialRangeSplits = FlagValues.List(v) }, IsOwn: true),

@@ -8,6 +8,7 @@ using Granary.Mvcc.Keys;
 using Granary.Server.Configuration;
 using Granary.Storage.Replicas;
 using Granary.Storage.Snapshots;
+using Granary.Storage.Stores.Lagging;
 using Granary.Storage.Stores.Memory;
 using Granary.Storage.Stores.Rocks;
 
@@ -129,8 +130,7 @@ internal sealed partial class Storage : IDisposable
         {
             held = DirectoryLock.Take(directory.Path);
             store = new RocksStore(StoreOptions(options, directory));
-            var space = new DiskSpace(directory.Path, store, TimeProvider.System, loggers.CreateLogger<DiskSpace>());
-            replica = new Replica(store) { HasRoomForHistory = () => space.Room() != DiskRoom.Compactions };
+            (replica, var space) = ReplicaOn(store, options, directory, loggers);
             verification = Verify(store, cancellationToken);
             var replay = new Replaying(replica);
             records = SegmentLog.Open(
@@ -152,6 +152,22 @@ internal sealed partial class Storage : IDisposable
             replica?.Dispose();
             store?.Dispose();
             held?.Dispose();
+            throw;
+        }
+    }
+
+    /// <summary>The replica that writes a store from now on, and what knows the room on its disk.</summary>
+    private static (Replica Replica, DiskSpace Space) ReplicaOn(RocksStore store, ServerOptions options, DataDirectory directory, ILoggerFactory loggers)
+    {
+        var lagging = new LaggingStore(store, StoreOptions(options, directory).TableBytes);
+        try
+        {
+            var space = new DiskSpace(directory.Path, lagging, TimeProvider.System, loggers.CreateLogger<DiskSpace>());
+            return (new Replica(lagging) { HasRoomForHistory = () => space.Room() != DiskRoom.Compactions }, space);
+        }
+        catch
+        {
+            lagging.Dispose();
             throw;
         }
     }
@@ -189,8 +205,7 @@ internal sealed partial class Storage : IDisposable
             store = new RocksStore(StoreOptions(options, directory));
             PostgresStart.Seed(database, store, anew, logger, cancellationToken);
             directory.MarkSharedLog();
-            var space = new DiskSpace(directory.Path, store, TimeProvider.System, loggers.CreateLogger<DiskSpace>());
-            replica = new Replica(store) { HasRoomForHistory = () => space.Room() != DiskRoom.Compactions };
+            (replica, var space) = ReplicaOn(store, options, directory, loggers);
             verification = Verify(store, cancellationToken);
             await verification;
             var stopping = new CancellationTokenSource();

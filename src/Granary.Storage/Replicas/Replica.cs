@@ -205,6 +205,7 @@ public sealed partial class Replica : IDisposable
         try
         {
             // What the current state still holds would not be given back.
+            _store.CatchUp();
             Refresh();
             foreach (var family in families)
             {

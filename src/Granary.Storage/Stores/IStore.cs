@@ -18,6 +18,12 @@ public interface IStore : IDisposable
     /// <summary>The state that all batches so far have made.</summary>
     IStoreSnapshot Snapshot();
 
+    /// <summary>Makes snapshots from now on hold nothing back from <see cref="Reclaim"/> that was deleted before the call.</summary>
+    /// <exception cref="StoreFullException">The disk is full.</exception>
+    void CatchUp()
+    {
+    }
+
     /// <summary>Puts all that was written before the call on stable storage, atomically over all families.</summary>
     /// <exception cref="StoreFullException">The disk is full.</exception>
     void Flush();

@@ -5,6 +5,7 @@ using Granary.Mvcc.Keys;
 using Granary.Protos;
 using Granary.Storage.Replicas;
 using Granary.Storage.Stores;
+using Granary.Storage.Stores.Lagging;
 using Granary.Storage.Stores.Memory;
 using Granary.Storage.Stores.Rocks;
 
@@ -24,9 +25,8 @@ internal sealed class Fixture : IDisposable
 
     public Fixture(StoreKind kind)
     {
-        IStore store = kind == StoreKind.Memory
-            ? new MemoryStore()
-            : new RocksStore(new RocksStoreOptions { Directory = _directory.FullName, MemoryBytes = RocksStoreOptions.DefaultMemoryBytes });
+        var options = new RocksStoreOptions { Directory = _directory.FullName, MemoryBytes = RocksStoreOptions.DefaultMemoryBytes };
+        IStore store = kind == StoreKind.Memory ? new MemoryStore() : new LaggingStore(new RocksStore(options), options.TableBytes);
         Replica = new Replica(store);
         Replica.Apply(++_index, new TermRecord(1, 1, 1, 1, RangeMap.SplitAt([])));
         Replica.Publish();

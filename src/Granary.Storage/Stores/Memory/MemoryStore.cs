@@ -10,7 +10,7 @@ public sealed class MemoryStore : IStore
     private const int MaxPieces = 16;
 
     private readonly Lock _writing = new();
-    private volatile ImmutableSortedSet<Entry>[] _families = [.. Enum.GetValues<Family>().Select(_ => Empty)];
+    private volatile ImmutableSortedSet<Entry>[] _families = [.. Families.All.Select(_ => Empty)];
     private long _sizeBytes = 4096;
 
     public long SizeBytes => Interlocked.Read(ref _sizeBytes);

@@ -101,13 +101,25 @@ internal static unsafe partial class Native
     public static partial void rocksdb_write(nint database, nint options, nint batch, byte** error);
 
     [LibraryImport(Library)]
-    public static partial nint rocksdb_writebatch_create_from(byte* encoded, nuint bytes);
+    public static partial nint rocksdb_writebatch_create();
+
+    [LibraryImport(Library)]
+    public static partial void rocksdb_writebatch_put_cf(nint batch, nint family, byte* key, nuint keyBytes, byte* value, nuint valueBytes);
+
+    [LibraryImport(Library)]
+    public static partial void rocksdb_writebatch_delete_cf(nint batch, nint family, byte* key, nuint keyBytes);
+
+    [LibraryImport(Library)]
+    public static partial void rocksdb_writebatch_delete_range_cf(nint batch, nint family, byte* start, nuint startBytes, byte* end, nuint endBytes);
+
+    [LibraryImport(Library)]
+    public static partial byte* rocksdb_writebatch_data(nint batch, nuint* bytes);
+
+    [LibraryImport(Library)]
+    public static partial void rocksdb_writebatch_clear(nint batch);
 
     [LibraryImport(Library)]
     public static partial void rocksdb_writebatch_destroy(nint batch);
-
-    [LibraryImport(Library)]
-    public static partial uint rocksdb_column_family_handle_get_id(nint family);
 
     // Reads.
     [LibraryImport(Library)]
@@ -207,6 +219,9 @@ internal static unsafe partial class Native
 
     [LibraryImport(Library)]
     public static partial void rocksdb_options_set_atomic_flush(nint options, byte value);
+
+    [LibraryImport(Library)]
+    public static partial void rocksdb_options_set_bytes_per_sync(nint options, ulong bytes);
 
     [LibraryImport(Library)]
     public static partial void rocksdb_options_set_max_background_jobs(nint options, int count);

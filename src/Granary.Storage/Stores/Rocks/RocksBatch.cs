@@ -1,32 +1,32 @@
-using System.Buffers.Binary;
 using System.Runtime.InteropServices;
 using Granary.Storage.Replicas;
 
 namespace Granary.Storage.Stores.Rocks;
 
-/// <summary>
-/// Writes that RocksDB takes all at once. They come to it in the order of their keys: each then finds its place in the sorted list in memory next to the
-/// place of the one before it, and does not search for it from the top.
-/// </summary>
-/// <param name="numbers">RocksDB's number of each family, by ours.</param>
-internal sealed class RocksBatch(uint[] numbers) : IStoreBatch, IComparer<RocksBatch.Change>
+/// <summary>Changes of a <see cref="RocksStore"/>, gathered in any order.</summary>
+internal sealed class RocksBatch : IStoreBatch, IOrderedChanges, IComparer<RocksBatch.Change>
 {
     // A step of a large deletion has up to a MiB and one pair. To take memory anew for each would have the collector at work all the time.
     private const int BytesKept = 4 << 20;
 
-    private readonly Changes[] _families = [.. Enum.GetValues<Family>().Select(static _ => new Changes())];
+    private readonly Changes[] _families = [.. Families.All.Select(static _ => new Changes())];
     private ByteWriter _bytes = new();
-    private ByteWriter _encoded = new();
 
-    // As RocksDB numbers them.
     internal enum Kind : byte
     {
-        Deletion = 4,
-        Put = 5,
-        RangeDeletion = 14,
+        Put,
+        Deletion,
+        RangeDeletion,
     }
 
-    private List<Change> Cached => _families[(int)RocksStore.CachedFamily].All;
+    /// <summary>Keys and values of all changes.</summary>
+    public ReadOnlySpan<byte> Bytes => _bytes.Written;
+
+    /// <summary>How many changes there are.</summary>
+    public int Count => _families.Sum(static family => family.All.Count);
+
+    /// <summary>Whether a range of keys is deleted.</summary>
+    public bool HasRanges => Array.Exists(_families, static family => family.HasRanges);
 
     public void Put(Family family, ReadOnlySpan<byte> key, ReadOnlySpan<byte> value) => Add(family, Kind.Put, key, value);
 
@@ -34,66 +34,28 @@ internal sealed class RocksBatch(uint[] numbers) : IStoreBatch, IComparer<RocksB
 
     public void DeleteRange(Family family, ReadOnlySpan<byte> start, ReadOnlySpan<byte> end) => Add(family, Kind.RangeDeletion, start, end);
 
-    /// <summary>The batch as RocksDB writes it.</summary>
-    public ReadOnlySpan<byte> Encode()
-    {
-        var count = 0;
-        foreach (var family in _families)
-        {
-            Arrange(family);
-            count += family.All.Count;
-        }
+    /// <summary>The changes of a family. Those of one key are in the order in which they were made.</summary>
+    public ReadOnlySpan<Change> ChangesOf(Family family) => CollectionsMarshal.AsSpan(_families[(int)family].All);
 
-        // Its place among all writes, which RocksDB fills in, and the number of its entries.
-        _encoded.Clear();
-        _encoded.Int64BigEndian(0);
-        BinaryPrimitives.WriteInt32LittleEndian(_encoded.GetSpan(sizeof(int)), count);
-        _encoded.Advance(sizeof(int));
-        for (var family = 0; family < _families.Length; family++)
+    public void AddTo(IStoreBatch batch)
+    {
+        foreach (var family in Families.All)
         {
-            foreach (ref readonly var change in CollectionsMarshal.AsSpan(_families[family].All))
+            Arrange(_families[(int)family]);
+            foreach (ref readonly var change in ChangesOf(family))
             {
-                _encoded.Byte((byte)change.Kind);
-                _encoded.Varint(numbers[family]);
-                _encoded.LengthAndBytes(KeyOf(change));
-                if (change.Kind != Kind.Deletion)
+                switch (change.Kind)
                 {
-                    _encoded.LengthAndBytes(ValueOf(change));
+                    case Kind.Put:
+                        batch.Put(family, KeyOf(change), ValueOf(change));
+                        break;
+                    case Kind.Deletion:
+                        batch.Delete(family, KeyOf(change));
+                        break;
+                    default:
+                        batch.DeleteRange(family, KeyOf(change), ValueOf(change));
+                        break;
                 }
-            }
-        }
-
-        return _encoded.Written;
-    }
-
-    /// <summary>Brings the cache to where a write brings the database, in which it is yet to come.</summary>
-    public void ApplyTo(ValueCache cache, long write)
-    {
-        foreach (var change in Cached)
-        {
-            switch (change.Kind)
-            {
-                case Kind.Put:
-                    cache.Put(KeyOf(change), ValueOf(change), write);
-                    break;
-                case Kind.Deletion:
-                    cache.Delete(KeyOf(change), write);
-                    break;
-                default:
-                    cache.Clear(write);
-                    break;
-            }
-        }
-    }
-
-    /// <summary>Has the cache forget what the write was to change: it has failed, and the database has what it had before.</summary>
-    public void TakeBack(ValueCache cache, long write)
-    {
-        foreach (var change in Cached)
-        {
-            if (change.Kind != Kind.RangeDeletion)
-            {
-                cache.Delete(KeyOf(change), write);
             }
         }
     }
@@ -106,11 +68,8 @@ internal sealed class RocksBatch(uint[] numbers) : IStoreBatch, IComparer<RocksB
             family.Clear();
         }
 
+        _bytes = Bytes.Length > BytesKept ? new ByteWriter() : _bytes;
         _bytes.Clear();
-        if (_encoded.Written.Length > BytesKept)
-        {
-            (_bytes, _encoded) = (new ByteWriter(), new ByteWriter());
-        }
     }
 
     int IComparer<Change>.Compare(Change x, Change y) => KeyOf(x).SequenceCompareTo(KeyOf(y)) is var order and not 0 ? order : x.Start - y.Start;

@@ -70,9 +70,9 @@ internal sealed unsafe class RocksCursor : IStoreCursor
         }
     }
 
-    public bool MoveNext() => IsOnEntry(TryMoveNext());
+    public bool MoveNext() => this.IsOnEntry(TryMoveNext());
 
-    public bool Seek(ReadOnlySpan<byte> key) => IsOnEntry(TrySeek(key));
+    public bool Seek(ReadOnlySpan<byte> key) => this.IsOnEntry(TrySeek(key));
 
     public CursorMove TryMoveNext()
     {
@@ -120,16 +120,6 @@ internal sealed unsafe class RocksCursor : IStoreCursor
         var options = Native.rocksdb_readoptions_create();
         Native.rocksdb_readoptions_set_snapshot(options, snapshot);
         return options;
-    }
-
-    private bool IsOnEntry(CursorMove move)
-    {
-        while (move == CursorMove.Paused)
-        {
-            move = TryMoveNext();
-        }
-
-        return move == CursorMove.Pair;
     }
 
     private CursorMove Move()

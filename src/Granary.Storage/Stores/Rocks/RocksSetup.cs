@@ -23,6 +23,9 @@ internal sealed unsafe class RocksSetup : IDisposable
     // Files of history that have just been written lie on top of each other until there are so many, twice as many as usual: little is read there.
     private const int HistoryFilesOnTop = 8;
 
+    // A file that is being written goes to the disk in such pieces. All at once, at its end, it would hold up the flushes of the log.
+    private const ulong SyncBytes = 1 << 20;
+
     private readonly RocksStoreOptions _options;
     private readonly nint _cache;
     private readonly nint _database;
@@ -33,7 +36,7 @@ internal sealed unsafe class RocksSetup : IDisposable
         _options = options;
         _cache = Native.rocksdb_cache_create_lru((nuint)options.BlockCacheBytes);
         _database = Database();
-        _families = [.. Enum.GetValues<Family>().Select(OfFamily)];
+        _families = [.. Families.All.Select(OfFamily)];
     }
 
     /// <summary>Opens the database.</summary>
@@ -41,7 +44,7 @@ internal sealed unsafe class RocksSetup : IDisposable
     /// <exception cref="RocksException">It cannot be opened.</exception>
     public (nint Database, nint[] Families) Open()
     {
-        var names = Enum.GetValues<Family>().Select(static family => (nint)Utf8StringMarshaller.ConvertToUnmanaged(NameOf(family))).ToArray();
+        var names = Families.All.Select(static family => (nint)Utf8StringMarshaller.ConvertToUnmanaged(NameOf(family))).ToArray();
         var path = Utf8StringMarshaller.ConvertToUnmanaged(_options.Directory);
         var handles = new nint[names.Length];
         byte* error = null;
@@ -85,6 +88,7 @@ internal sealed unsafe class RocksSetup : IDisposable
         Native.rocksdb_options_set_info_log_level(database, WarningsOnly);
         Native.rocksdb_options_set_atomic_flush(database, 1);
         Native.rocksdb_options_set_max_background_jobs(database, 2);
+        Native.rocksdb_options_set_bytes_per_sync(database, SyncBytes);
 
         // One thread writes. Only then does a key find its place next to the place of the one before it.
         Native.rocksdb_options_set_allow_concurrent_memtable_write(database, 0);

@@ -15,11 +15,8 @@ public sealed unsafe class RocksStore : IStore
     /// <summary>The family whose values are looked up one by one, for each write and for each range of one key.</summary>
     internal const Family CachedFamily = Family.Latest;
 
-    private static readonly Family[] Families = Enum.GetValues<Family>();
-
     private readonly nint[] _handles;
-    private readonly uint[] _numbers;
-    private readonly nint _writeOptions;
+    private readonly RocksWriter _writer;
     private readonly string _directory;
     private readonly bool _compactsAtOnce;
 
@@ -31,7 +28,6 @@ public sealed unsafe class RocksStore : IStore
 
     // Held while the database and the cache in front of it change together.
     private readonly Lock _writing = new();
-    private long _writes;
 
     // Snapshots and cursors use the database natively: it is closed when the last of them is gone.
     private readonly Lock _closing = new();
@@ -61,10 +57,8 @@ public sealed unsafe class RocksStore : IStore
             throw exception.IsFull ? new StoreFullException(options.Directory, exception) : new StoreDamagedException(options.Directory, exception);
         }
 
-        _numbers = [.. _handles.Select(Native.rocksdb_column_family_handle_get_id)];
-        _writeOptions = Native.rocksdb_writeoptions_create();
-        Native.rocksdb_writeoptions_disable_WAL(_writeOptions, 1);
         Cache = options.ValueCacheBytes > 0 ? new ValueCache(options.ValueCacheBytes) : null;
+        _writer = new RocksWriter(Handle, _handles, Cache);
     }
 
     /// <summary>Whether there is a store in a directory.</summary>
@@ -149,43 +143,12 @@ public sealed unsafe class RocksStore : IStore
         }
     }
 
-    public IStoreBatch CreateBatch() => new RocksBatch(_numbers);
+    public IStoreBatch CreateBatch() => new RocksBatch();
 
     public void Write(IStoreBatch batch)
     {
         var changes = (RocksBatch)batch;
-        var encoded = changes.Encode();
-        lock (_writing)
-        {
-            var write = _writes + 1;
-            try
-            {
-                if (Cache is not null)
-                {
-                    changes.ApplyTo(Cache, write);
-                }
-
-                Write(encoded);
-            }
-            catch (Exception exception)
-            {
-                if (Cache is not null)
-                {
-                    changes.TakeBack(Cache, write);
-                }
-
-                if (exception is RocksException { IsFull: true })
-                {
-                    throw new StoreFullException(_directory, exception);
-                }
-
-                throw;
-            }
-
-            // Snapshots have it from now on, and are told so.
-            Volatile.Write(ref _writes, write);
-        }
-
+        WriteInOrder(changes);
         changes.Clear();
     }
 
@@ -194,7 +157,7 @@ public sealed unsafe class RocksStore : IStore
         Enter();
 
         // Read first: what is written in between, the snapshot may have or not.
-        var upTo = Volatile.Read(ref _writes);
+        var upTo = _writer.Writes;
         return new RocksView(this, Native.rocksdb_create_snapshot(Handle), upTo);
     }
 
@@ -270,17 +233,19 @@ public sealed unsafe class RocksStore : IStore
         Leave();
     }
 
-    private void Write(ReadOnlySpan<byte> batch)
+    /// <summary>Applies changes, all or nothing.</summary>
+    /// <exception cref="StoreFullException">The disk is full.</exception>
+    internal void WriteInOrder(IOrderedChanges changes)
     {
-        byte* error = null;
-        fixed (byte* b = batch)
+        using var writing = _writing.EnterScope();
+        try
         {
-            var native = Native.rocksdb_writebatch_create_from(b, (nuint)batch.Length);
-            Native.rocksdb_write(Handle, _writeOptions, native, &error);
-            Native.rocksdb_writebatch_destroy(native);
+            _writer.Write(changes);
         }
-
-        RocksException.ThrowIf(error);
+        catch (RocksException exception) when (exception.IsFull)
+        {
+            throw new StoreFullException(_directory, exception);
+        }
     }
 
     private long BackgroundErrors => Property("rocksdb.background-errors"u8, Family.Latest);
@@ -288,7 +253,7 @@ public sealed unsafe class RocksStore : IStore
     private long Sum(ReadOnlySpan<byte> property)
     {
         var sum = 0L;
-        foreach (var family in Families)
+        foreach (var family in Families.All)
         {
             sum += Property(property, family);
         }
@@ -379,7 +344,7 @@ public sealed unsafe class RocksStore : IStore
     {
         Array.ForEach(_handles, Native.rocksdb_column_family_handle_destroy);
         Native.rocksdb_close(Handle);
-        Native.rocksdb_writeoptions_destroy(_writeOptions);
+        _writer.Dispose();
         Cache?.Dispose();
     }
 }

@@ -3,6 +3,12 @@ namespace Granary.Storage.Stores.Rocks;
 /// <summary>Where a <see cref="RocksStore"/> is and how much memory it takes.</summary>
 public sealed record RocksStoreOptions
 {
+    // One is written, one is drained into a batch that is as large, and one is spare.
+    private const int Tables = 4;
+
+    // A larger table would take long to drain, and a scan may have to sort it.
+    private const int MaxTableBytes = 4 << 20;
+
     public required string Directory { get; init; }
 
     /// <summary>Whether nothing may be changed: every write fails.</summary>
@@ -17,13 +23,20 @@ public sealed record RocksStoreOptions
     public const long DefaultMemoryBytes = 192 << 20;
 
     /// <summary>
-    /// Bytes of memory for all three, of which <see cref="MemtableBytes"/> has a third, <see cref="ValueCacheBytes"/> a quarter and
-    /// <see cref="BlockCacheBytes"/> the rest.
+    /// Bytes of memory for everything. <see cref="MemtableBytes"/> has a third, <see cref="ValueCacheBytes"/> a quarter, the tables of
+    /// <see cref="TableBytes"/> a twelfth at most, and <see cref="BlockCacheBytes"/> the rest.
     /// </summary>
     public long MemoryBytes
     {
-        init => (MemtableBytes, ValueCacheBytes, BlockCacheBytes) = (value / 3, value / 4, value - (value / 3) - (value / 4));
+        init
+        {
+            (MemtableBytes, ValueCacheBytes, TableBytes) = (value / 3, value / 4, (int)Math.Min(value / 12 / Tables, MaxTableBytes));
+            BlockCacheBytes = value - MemtableBytes - ValueCacheBytes - (Tables * TableBytes);
+        }
     }
+
+    /// <summary>Bytes of one table of a <see cref="Lagging.LaggingStore"/> in front of the store.</summary>
+    public int TableBytes { get; init; } = MaxTableBytes;
 
     /// <summary>Bytes of written data held in memory before it goes to files.</summary>
     public long MemtableBytes { get; init; } = DefaultMemoryBytes / 3;

@@ -1,4 +1,5 @@
 using System.Runtime.InteropServices;
+using Granary.Mvcc.Keys;
 
 namespace Granary.Storage.Stores.Rocks;
 
@@ -29,7 +30,7 @@ internal sealed unsafe class ValueCache : IDisposable
     public bool TryRead<TState, T>(ReadOnlySpan<byte> key, long upTo, TState state, ValueReader<TState, T> reader, out T? value)
         where T : class?
     {
-        var hash = HashOf(key);
+        var hash = KeyComparer.HashOf(key);
         var part = PartOf(hash);
         lock (part.Gate)
         {
@@ -47,7 +48,7 @@ internal sealed unsafe class ValueCache : IDisposable
     /// <summary>Takes what a snapshot that goes up to the write <paramref name="upTo"/> has found in the database, unless it may have changed since.</summary>
     public void Remember(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, long upTo)
     {
-        var hash = HashOf(key);
+        var hash = KeyComparer.HashOf(key);
         var part = PartOf(hash);
         lock (part.Gate)
         {
@@ -61,7 +62,7 @@ internal sealed unsafe class ValueCache : IDisposable
     /// <summary>Takes what a write puts, before any snapshot can have it.</summary>
     public void Put(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, long write)
     {
-        var hash = HashOf(key);
+        var hash = KeyComparer.HashOf(key);
         var part = PartOf(hash);
         lock (part.Gate)
         {
@@ -73,7 +74,7 @@ internal sealed unsafe class ValueCache : IDisposable
     /// <summary>Forgets what a write deletes, before any snapshot can be without it.</summary>
     public void Delete(ReadOnlySpan<byte> key, long write)
     {
-        var hash = HashOf(key);
+        var hash = KeyComparer.HashOf(key);
         var part = PartOf(hash);
         lock (part.Gate)
         {
@@ -96,14 +97,6 @@ internal sealed unsafe class ValueCache : IDisposable
     }
 
     public void Dispose() => NativeMemory.Free(_memory);
-
-    // With a seed of its own in each process: otherwise whoever chooses keys could have them all in one bucket.
-    private static int HashOf(ReadOnlySpan<byte> key)
-    {
-        var hash = new HashCode();
-        hash.AddBytes(key);
-        return hash.ToHashCode();
-    }
 
     // The ring has its buckets by what the hash leaves over for a number of them, which the highest bits hardly touch.
     private Part PartOf(int hash) => _parts[(uint)hash >> 26];

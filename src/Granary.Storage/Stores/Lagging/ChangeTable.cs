@@ -1,0 +1,173 @@
+using System.Buffers.Binary;
+using System.Numerics;
+using System.Runtime.InteropServices;
+using Granary.Mvcc.Keys;
+using Granary.Storage.Stores.Rocks;
+
+namespace Granary.Storage.Stores.Lagging;
+
+/// <summary>
+/// Puts and deletions in the order in which they were written, found by a hash of their key. One thread adds. Any number read without a lock, each as many
+/// entries as there were at some moment: an entry never changes.
+/// </summary>
+internal sealed class ChangeTable
+{
+    /// <summary>The number of no entry.</summary>
+    public const int None = -1;
+
+    // The table is full when it has one entry for so many of its bytes.
+    private const int BytesPerEntry = 128;
+
+    private readonly byte[] _bytes;
+    private readonly Entry[] _entries;
+
+    // The newest entry of each bucket, which names the one before it.
+    private readonly int[] _buckets;
+
+    /// <param name="bytes">Room for keys and values.</param>
+    public ChangeTable(int bytes)
+    {
+        _bytes = GC.AllocateUninitializedArray<byte>(bytes);
+        _entries = GC.AllocateUninitializedArray<Entry>(bytes / BytesPerEntry);
+        _buckets = new int[BitOperations.RoundUpToPowerOf2((uint)_entries.Length * 2)];
+        Clear();
+    }
+
+    public int Count { get; private set; }
+
+    /// <summary>Bytes of keys and values.</summary>
+    public int Bytes { get; private set; }
+
+    /// <summary>Whether a batch would go into the table if that were empty.</summary>
+    public bool CanTake(RocksBatch batch) => !batch.HasRanges && batch.Bytes.Length <= _bytes.Length && batch.Count <= _entries.Length;
+
+    public bool HasRoomFor(RocksBatch batch) => Bytes + batch.Bytes.Length <= _bytes.Length && Count + batch.Count <= _entries.Length;
+
+    /// <summary>Adds a batch that deletes no range, and for which there is room.</summary>
+    public void Add(RocksBatch batch)
+    {
+        batch.Bytes.CopyTo(_bytes.AsSpan(Bytes));
+        var count = Count;
+        foreach (var family in Families.All)
+        {
+            foreach (ref readonly var change in batch.ChangesOf(family))
+            {
+                var start = Bytes + change.Start;
+                var hash = KeyComparer.HashOf(_bytes.AsSpan(start, change.KeyLength));
+                ref var bucket = ref BucketOf(family, hash);
+                _entries[count] = new Entry(start, change.KeyLength, change.ValueLength, hash, bucket, (byte)family, change.Kind == RocksBatch.Kind.Deletion);
+
+                // A reader who finds the number finds the entry.
+                Volatile.Write(ref bucket, count++);
+            }
+        }
+
+        Count = count;
+        Bytes += batch.Bytes.Length;
+    }
+
+    /// <summary>The newest entry of a key among the first <paramref name="count"/>, or <see cref="None"/>.</summary>
+    public int Find(Family family, ReadOnlySpan<byte> key, int count)
+    {
+        var hash = KeyComparer.HashOf(key);
+        var number = Volatile.Read(ref BucketOf(family, hash));
+        while (number != None)
+        {
+            ref readonly var entry = ref _entries[number];
+            if (entry.Hash == hash && number < count && entry.Family == (byte)family && key.SequenceEqual(KeyOf(number)))
+            {
+                break;
+            }
+
+            number = entry.Before;
+        }
+
+        return number;
+    }
+
+    /// <summary>The newest entry of each key of a family among the first <paramref name="count"/>, in the order of the keys.</summary>
+    public int[] Sorted(Family family, int count)
+    {
+        var numbers = new List<int>();
+        var isInOrder = true;
+        for (var number = 0; number < count; number++)
+        {
+            if (_entries[number].Family == (byte)family)
+            {
+                isInOrder = isInOrder && (numbers.Count == 0 || KeyOf(numbers[^1]).SequenceCompareTo(KeyOf(number)) < 0);
+                numbers.Add(number);
+            }
+        }
+
+        return isInOrder ? [.. numbers] : NewestInOrder(numbers);
+    }
+
+    public ReadOnlySpan<byte> KeyOf(int number) => _bytes.AsSpan(_entries[number].Start, _entries[number].KeyLength);
+
+    public ReadOnlySpan<byte> ValueOf(int number) => _bytes.AsSpan(_entries[number].Start + _entries[number].KeyLength, _entries[number].ValueLength);
+
+    public bool IsDeletion(int number) => _entries[number].IsDeletion;
+
+    /// <summary>Makes it empty, when nobody reads it any more.</summary>
+    public void Clear()
+    {
+        Array.Fill(_buckets, None);
+        (Count, Bytes) = (0, 0);
+    }
+
+    /// <summary>
+    /// Keys lie far apart, and to compare two of them mostly waits for memory. So they are sorted as numbers, by the eight bytes behind what all of them begin
+    /// with. Only those that have the same number are compared.
+    /// </summary>
+    private int[] NewestInOrder(List<int> entries)
+    {
+        var numbers = CollectionsMarshal.AsSpan(entries);
+        var prefix = KeyOf(numbers[0]);
+        foreach (var number in numbers)
+        {
+            prefix = prefix[..prefix.CommonPrefixLength(KeyOf(number))];
+        }
+
+        var heads = new ulong[numbers.Length];
+        Span<byte> head = stackalloc byte[sizeof(ulong)];
+        for (var i = 0; i < numbers.Length; i++)
+        {
+            var rest = KeyOf(numbers[i])[prefix.Length..];
+            head.Clear();
+            rest[..Math.Min(rest.Length, head.Length)].CopyTo(head);
+            heads[i] = BinaryPrimitives.ReadUInt64BigEndian(head);
+        }
+
+        heads.AsSpan().Sort(numbers);
+        Comparison<int> newestFirst = (x, y) => KeyOf(x).SequenceCompareTo(KeyOf(y)) is var order and not 0 ? order : y - x;
+        var kept = 0;
+        for (var start = 0; start < numbers.Length;)
+        {
+            var alike = heads.AsSpan(start).IndexOfAnyExcept(heads[start]) is >= 0 and var count ? count : numbers.Length - start;
+            numbers.Slice(start, alike).Sort(newestFirst);
+            numbers[kept++] = numbers[start];
+            foreach (var number in numbers.Slice(start + 1, alike - 1))
+            {
+                if (!KeyOf(number).SequenceEqual(KeyOf(numbers[kept - 1])))
+                {
+                    numbers[kept++] = number;
+                }
+            }
+
+            start += alike;
+        }
+
+        return numbers[..kept].ToArray();
+    }
+
+    private ref int BucketOf(Family family, int hash) => ref _buckets[(hash + (int)family) & (_buckets.Length - 1)];
+
+    /// <param name="Start">Where its key begins; its value is behind that.</param>
+    /// <param name="KeyLength">Bytes of the key.</param>
+    /// <param name="ValueLength">Bytes of the value.</param>
+    /// <param name="Hash">Of the key.</param>
+    /// <param name="Before">The entry before it in its bucket, or <see cref="None"/>.</param>
+    /// <param name="Family">Whose key it is.</param>
+    /// <param name="IsDeletion">Whether the key goes.</param>
+    private readonly record struct Entry(int Start, int KeyLength, int ValueLength, int Hash, int Before, byte Family, bool IsDeletion);
+}

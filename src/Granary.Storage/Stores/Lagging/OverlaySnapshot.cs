@@ -1,0 +1,80 @@
+using Granary.Storage.Stores.Rocks;
+
+namespace Granary.Storage.Stores.Lagging;
+
+/// <summary>A state of a store with the first entries of a table on top of it. It takes over one hold of each.</summary>
+/// <param name="below">The state before the table's first entry.</param>
+/// <param name="table">What was written since.</param>
+/// <param name="count">How many of its entries belong to this state.</param>
+/// <param name="onSort">Told the <paramref name="count"/> when a scan has to sort.</param>
+internal sealed class OverlaySnapshot(Shared<IStoreSnapshot> below, Shared<ChangeTable> table, int count, Action<int>? onSort = null)
+    : IStoreSnapshot, IOrderedChanges
+{
+    // By family. Most states are never scanned.
+    private int[]?[]? _sorted;
+    private bool _disposed;
+
+    public T? Read<TState, T>(Family family, ReadOnlySpan<byte> key, TState state, ValueReader<TState, T> reader)
+        where T : class?
+    {
+        var changes = table.Value;
+        var number = count == 0 ? ChangeTable.None : changes.Find(family, key, count);
+        return number == ChangeTable.None ? below.Value.Read(family, key, state, reader)
+            : changes.IsDeletion(number) ? null
+            : reader(changes.ValueOf(number), state);
+    }
+
+    public IStoreCursor Scan(Family family, ReadOnlySpan<byte> start, byte[]? end) => Over(below.Value.Scan(family, start, end), family, start, end);
+
+    public IStoreCursor ScanOnce(Family family, ReadOnlySpan<byte> start = default, byte[]? end = null) =>
+        Over(below.Value.ScanOnce(family, start, end), family, start, end);
+
+    public IReadOnlyList<StorePiece> Pieces(Family family) => below.Value.Pieces(family);
+
+    /// <summary>Adds to a batch what makes this state of the one below: the last change of each key, in the order of the keys.</summary>
+    public void AddTo(IStoreBatch batch)
+    {
+        var changes = table.Value;
+        foreach (var family in Families.All)
+        {
+            foreach (var number in Sorted(family))
+            {
+                if (changes.IsDeletion(number))
+                {
+                    batch.Delete(family, changes.KeyOf(number));
+                }
+                else
+                {
+                    batch.Put(family, changes.KeyOf(number), changes.ValueOf(number));
+                }
+            }
+        }
+    }
+
+    public void Dispose()
+    {
+        if (!Interlocked.Exchange(ref _disposed, true))
+        {
+            table.Release();
+            below.Release();
+        }
+    }
+
+    private IStoreCursor Over(IStoreCursor cursor, Family family, ReadOnlySpan<byte> start, byte[]? end) =>
+        Sorted(family) is { Length: > 0 } sorted ? new OverlayCursor(cursor, table.Hold(), sorted, start, end) : cursor;
+
+    // Two threads may sort at once: they come to the same.
+    private int[] Sorted(Family family)
+    {
+        ref var sorted = ref (_sorted ??= new int[Families.All.Length][])[(int)family];
+        if (Volatile.Read(ref sorted) is { } known)
+        {
+            return known;
+        }
+
+        onSort?.Invoke(count);
+        var made = table.Value.Sorted(family, count);
+        Volatile.Write(ref sorted, made);
+        return made;
+    }
+}

@@ -1,0 +1,11 @@
+namespace Granary.Storage.Stores.Rocks;
+
+/// <summary>
+/// Changes that RocksDB is to take all at once. They come in the order of their keys: each then finds its place in the memtable next to the place of the one
+/// before it, and does not search for it from the top.
+/// </summary>
+internal interface IOrderedChanges
+{
+    /// <summary>Adds them to a batch. Each call adds the same.</summary>
+    void AddTo(IStoreBatch batch);
+}
