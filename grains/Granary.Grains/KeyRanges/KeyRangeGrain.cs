@@ -74,7 +74,7 @@ internal sealed class KeyRangeGrain : Grain, IKeyRangeGrain
         await _large.Decisions;
         await _pump;
         FailIfStopping(reason);
-        _writer.WakeIfWaiting();
+        _writer.Detach();
     }
 
     public ValueTask<PutResponse> Put(PutRequest request, Caller caller, CancellationToken cancellationToken) => _writer.Put(request, caller, cancellationToken);
@@ -93,6 +93,12 @@ internal sealed class KeyRangeGrain : Grain, IKeyRangeGrain
 
     public ValueTask Wake()
     {
+        // Not before a call has come: only then is it sure that this activation will be told of its end.
+        if (!_isLeaving)
+        {
+            _writer.Attach(QueuePump);
+        }
+
         PumpIfIdle();
         return default;
     }
@@ -117,6 +123,14 @@ internal sealed class KeyRangeGrain : Grain, IKeyRangeGrain
         {
             _writer.Queue.FailAll(new EtcdException(EtcdError.Stopped));
         }
+    }
+
+    /// <summary>Wakes this activation from any thread, without a message.</summary>
+    private void QueuePump()
+    {
+        // Batches are for all callers: they do not belong to the trace of the first one.
+        using var flow = ExecutionContext.SuppressFlow();
+        GrainContext.Scheduler.QueueAction(PumpIfIdle);
     }
 
     private void PumpIfIdle()

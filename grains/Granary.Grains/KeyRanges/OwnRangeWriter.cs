@@ -10,13 +10,18 @@ namespace Granary.Grains.KeyRanges;
 
 /// <summary>
 /// Writes to a range of this silo. They wait in a queue that this shares with the range's grain, each with its own token and trace, and are answered from there:
-/// a call for each of them would cost as much as deciding it. The grain is called when it rests.
+/// a call for each of them would cost as much as deciding it. A grain that rests is woken.
 /// </summary>
 internal sealed class OwnRangeWriter(IKeyRangeGrain grain, WriteQueue queue, Replica replica, ICommitLog log, ForwardedCalls forwarded) : IRangeWriter
 {
     private const int MaxPrefetchedBytes = 32 << 10;
 
+    private volatile Action? _wakeActivation;
+
     public WriteQueue Queue => queue;
+
+    /// <summary>Has the grain's activation woken in a quicker way than by a call, until <see cref="Detach"/>.</summary>
+    public void Attach(Action wake) => _wakeActivation = wake;
 
     public ValueTask<PutResponse> Put(PutRequest request, Caller caller, CancellationToken cancellationToken) =>
         Write<PutResponse>(request, caller, request.Key.Length + request.Value.Length, cancellationToken)!;
@@ -34,8 +39,10 @@ internal sealed class OwnRangeWriter(IKeyRangeGrain grain, WriteQueue queue, Rep
         Write<LeaseRevokeResponse>(request, caller, request.CalculateSize(), cancellationToken)!;
 
     /// <summary>Leaves what waits to the next activation of the grain.</summary>
-    public void WakeIfWaiting()
+    public void Detach()
     {
+        // In this order: whoever still wakes the old activation has a write in the queue by now.
+        _wakeActivation = null;
         if (!queue.TryRest())
         {
             _ = Wake();
@@ -107,7 +114,14 @@ internal sealed class OwnRangeWriter(IKeyRangeGrain grain, WriteQueue queue, Rep
     {
         try
         {
-            await grain.Wake().ConfigureAwait(false);
+            if (_wakeActivation is { } wake)
+            {
+                wake();
+            }
+            else
+            {
+                await grain.Wake().ConfigureAwait(false);
+            }
         }
         catch (Exception exception)
         {
