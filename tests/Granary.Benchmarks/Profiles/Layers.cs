@@ -15,7 +15,7 @@ internal static partial class Layers
     [
         ("LowLevelLifoSemaphore", Looking),
         ("rocksdb_get", "RocksDB: looking up pairs"),
-        ("rocksdb_write ", "RocksDB: taking changes"),
+        ("rocksdb_write", "RocksDB: taking changes"),
         ("librocksdb.so", "RocksDB: snapshots, cursors"),
     ];
 

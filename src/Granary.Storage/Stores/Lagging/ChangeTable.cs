@@ -1,3 +1,4 @@
+using System.Buffers;
 using System.Buffers.Binary;
 using System.Numerics;
 using System.Runtime.InteropServices;
@@ -38,6 +39,9 @@ internal sealed class ChangeTable
     /// <summary>Bytes of keys and values.</summary>
     public int Bytes { get; private set; }
 
+    /// <summary>Puts less deletions of <see cref="Family.Latest"/>. RocksDB estimates the keys in its memtable in the same way.</summary>
+    public int AddedKeys { get; private set; }
+
     /// <summary>Whether a batch would go into the table if that were empty.</summary>
     public bool CanTake(RocksBatch batch) => !batch.HasRanges && batch.Bytes.Length <= _bytes.Length && batch.Count <= _entries.Length;
 
@@ -55,7 +59,9 @@ internal sealed class ChangeTable
                 var start = Bytes + change.Start;
                 var hash = KeyComparer.HashOf(_bytes.AsSpan(start, change.KeyLength));
                 ref var bucket = ref BucketOf(family, hash);
-                _entries[count] = new Entry(start, change.KeyLength, change.ValueLength, hash, bucket, (byte)family, change.Kind == RocksBatch.Kind.Deletion);
+                var isDeletion = change.Kind == RocksBatch.Kind.Deletion;
+                _entries[count] = new Entry(start, change.KeyLength, change.ValueLength, hash, bucket, (byte)family, isDeletion);
+                AddedKeys += family != Family.Latest ? 0 : isDeletion ? -1 : 1;
 
                 // A reader who finds the number finds the entry.
                 Volatile.Write(ref bucket, count++);
@@ -112,7 +118,7 @@ internal sealed class ChangeTable
     public void Clear()
     {
         Array.Fill(_buckets, None);
-        (Count, Bytes) = (0, 0);
+        (Count, Bytes, AddedKeys) = (0, 0, 0);
     }
 
     /// <summary>
@@ -128,7 +134,8 @@ internal sealed class ChangeTable
             prefix = prefix[..prefix.CommonPrefixLength(KeyOf(number))];
         }
 
-        var heads = new ulong[numbers.Length];
+        using var memory = MemoryPool<ulong>.Shared.Rent(numbers.Length);
+        var heads = memory.Memory.Span[..numbers.Length];
         Span<byte> head = stackalloc byte[sizeof(ulong)];
         for (var i = 0; i < numbers.Length; i++)
         {
@@ -138,12 +145,12 @@ internal sealed class ChangeTable
             heads[i] = BinaryPrimitives.ReadUInt64BigEndian(head);
         }
 
-        heads.AsSpan().Sort(numbers);
+        heads.Sort(numbers);
         Comparison<int> newestFirst = (x, y) => KeyOf(x).SequenceCompareTo(KeyOf(y)) is var order and not 0 ? order : y - x;
         var kept = 0;
         for (var start = 0; start < numbers.Length;)
         {
-            var alike = heads.AsSpan(start).IndexOfAnyExcept(heads[start]) is >= 0 and var count ? count : numbers.Length - start;
+            var alike = heads[start..].IndexOfAnyExcept(heads[start]) is >= 0 and var count ? count : numbers.Length - start;
             numbers.Slice(start, alike).Sort(newestFirst);
             numbers[kept++] = numbers[start];
             foreach (var number in numbers.Slice(start + 1, alike - 1))

@@ -36,7 +36,9 @@ public sealed class LaggingStore : IStore
     // Entries of the table that belong to whole batches.
     private int _count;
 
-    private int _frozenBytes;
+    // For figures only: it is not held.
+    private volatile ChangeTable? _frozenTable;
+
     private volatile bool _isWantedEarly;
     private volatile bool _hasFailed;
     private bool _isDisposed;
@@ -62,14 +64,18 @@ public sealed class LaggingStore : IStore
     {
         get
         {
-            // RocksDB can count only the keys that it has.
-            DrainEarly();
             var (figures, waiting) = (_store.Figures, WaitingBytes);
-            return figures with { SizeBytes = figures.SizeBytes + waiting, InUseBytes = figures.InUseBytes + waiting, MemtableBytes = figures.MemtableBytes + waiting };
+            return figures with
+            {
+                SizeBytes = figures.SizeBytes + waiting,
+                InUseBytes = figures.InUseBytes + waiting,
+                MemtableBytes = figures.MemtableBytes + waiting,
+                KeysCount = Math.Max(0, figures.KeysCount + _table.Value.AddedKeys + (_frozenTable?.AddedKeys ?? 0)),
+            };
         }
     }
 
-    private long WaitingBytes => _table.Value.Bytes + Volatile.Read(ref _frozenBytes);
+    private long WaitingBytes => _table.Value.Bytes + (_frozenTable?.Bytes ?? 0);
 
     public IStoreBatch CreateBatch() => _store.CreateBatch();
 
@@ -203,14 +209,9 @@ public sealed class LaggingStore : IStore
     {
         if (entries > MaxSortedEntries)
         {
-            DrainEarly();
+            _isWantedEarly = true;
+            _hasWork.Set();
         }
-    }
-
-    private void DrainEarly()
-    {
-        _isWantedEarly = true;
-        _hasWork.Set();
     }
 
     /// <summary>Begins a new table, unless this one is empty. One table is frozen at most: a writer who is faster than the thread drains the one before.</summary>
@@ -225,7 +226,7 @@ public sealed class LaggingStore : IStore
         var next = NewTable();
         lock (_gate)
         {
-            _frozenBytes = _table.Value.Bytes;
+            _frozenTable = _table.Value;
             var frozen = new OverlaySnapshot(_below, _table, _count);
             (_below, _table, _count, _frozen) = (Share(frozen), next, 0, frozen);
         }
@@ -251,7 +252,7 @@ public sealed class LaggingStore : IStore
         Shared<IStoreSnapshot> before;
         lock (_gate)
         {
-            (before, _below, _frozen, _frozenBytes) = (_below, next, null, 0);
+            (before, _below, _frozen, _frozenTable) = (_below, next, null, null);
         }
 
         before.Release();
