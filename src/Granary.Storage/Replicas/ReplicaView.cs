@@ -256,7 +256,7 @@ public sealed class ReplicaView : IKeyspaceView, IDisposable
     }
 
     /// <summary>Looks up the newest pair of a key for somebody who is about to: the store then has it at hand.</summary>
-    public void Prefetch(ByteString key) => _snapshot.Read(Family.Latest, key.Span, 0, static (_, _) => string.Empty);
+    public void Prefetch(ByteString key) => _snapshot.Prefetch(Family.Latest, key.Span);
 
     /// <summary>The newest pair of a key that the store shows, also one that is deleted and has not left yet.</summary>
     internal KeyValue? FindNewest(ByteString key) =>

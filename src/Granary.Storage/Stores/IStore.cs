@@ -60,6 +60,11 @@ public interface IStoreSnapshot : IDisposable
     T? Read<TState, T>(Family family, ReadOnlySpan<byte> key, TState state, ValueReader<TState, T> reader)
         where T : class?;
 
+    /// <summary>Tells that a key is about to be read, so that the store has it at hand then.</summary>
+    void Prefetch(Family family, ReadOnlySpan<byte> key)
+    {
+    }
+
     /// <summary>A cursor before the first key at or behind <paramref name="start"/>; without an end it goes to the last key.</summary>
     IStoreCursor Scan(Family family, ReadOnlySpan<byte> start, byte[]? end);
 

@@ -24,6 +24,14 @@ internal sealed class OverlaySnapshot(Shared<IStoreSnapshot> below, Shared<Chang
             : reader(changes.ValueOf(number), state);
     }
 
+    public void Prefetch(Family family, ReadOnlySpan<byte> key)
+    {
+        if (table.Value.Find(family, key, count) == ChangeTable.None)
+        {
+            below.Value.Prefetch(family, key);
+        }
+    }
+
     public IStoreCursor Scan(Family family, ReadOnlySpan<byte> start, byte[]? end) => Over(below.Value.Scan(family, start, end), family, start, end);
 
     public IStoreCursor ScanOnce(Family family, ReadOnlySpan<byte> start = default, byte[]? end = null) =>

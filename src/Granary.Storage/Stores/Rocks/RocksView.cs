@@ -46,6 +46,14 @@ internal sealed unsafe class RocksView(RocksStore store, nint snapshot, long upT
         }
     }
 
+    public void Prefetch(Family family, ReadOnlySpan<byte> key)
+    {
+        if (family != RocksStore.CachedFamily || store.Cache?.TryPrefetch(key) is not true)
+        {
+            Read(family, key, 0, static (_, _) => string.Empty);
+        }
+    }
+
     public IStoreCursor Scan(Family family, ReadOnlySpan<byte> start, byte[]? end)
     {
         store.Enter();

@@ -45,6 +45,13 @@ internal sealed unsafe class ValueCache : IDisposable
         return false;
     }
 
+    /// <summary>Has the processor fetch the value of a key from memory, without a wait for that. False if the key may not be here.</summary>
+    public bool TryPrefetch(ReadOnlySpan<byte> key)
+    {
+        var hash = KeyComparer.HashOf(key);
+        return PartOf(hash).Ring.TryPrefetch(hash);
+    }
+
     /// <summary>Takes what a snapshot that goes up to the write <paramref name="upTo"/> has found in the database, unless it may have changed since.</summary>
     public void Remember(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, long upTo)
     {

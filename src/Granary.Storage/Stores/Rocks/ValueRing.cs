@@ -1,4 +1,4 @@
-using System.Runtime.CompilerServices;
+using System.Runtime.Intrinsics.X86;
 
 namespace Granary.Storage.Stores.Rocks;
 
@@ -11,11 +11,21 @@ internal sealed unsafe class ValueRing
     // A value comes back a little longer or shorter, and is to find its place again: most keys have beside their pair where those before it are.
     private const int Headroom = 32;
 
+    // After so many look-ups in a row that have found their key, the next key is taken to be here too.
+    private const int FoundToTrust = 32;
+
+    // What the processor fetches at once, and as much as it is asked for: the head of an entry, and a small pair.
+    private const int LineBytes = 64;
+    private const int PrefetchedBytes = 6 * LineBytes;
+
     private readonly byte* _memory;
     private readonly int _capacity;
 
     // For each bucket the place of its first entry plus one; 0 where it has none.
     private readonly int[] _buckets;
+
+    // Whether the last look-ups have all found their key: so many in a row, up to the number that is enough.
+    private int _found;
 
     // Both only grow: an entry is at its position modulo the capacity, and what lies between the two is in use.
     private long _oldest;
@@ -34,6 +44,7 @@ internal sealed unsafe class ValueRing
     public bool TryGet(int hash, ReadOnlySpan<byte> key, out ReadOnlySpan<byte> value, out long since)
     {
         var entry = Find(hash, key);
+        _found = entry is null ? 0 : Math.Min(_found + 1, FoundToTrust);
         if (entry is null)
         {
             value = default;
@@ -44,6 +55,26 @@ internal sealed unsafe class ValueRing
         value = new ReadOnlySpan<byte>(ValueOf(entry), entry->ValueLength);
         since = entry->Since;
         return true;
+    }
+
+    /// <summary>
+    /// Has the processor fetch the first entry of a bucket; false if keys have been missing lately. Any thread may call it at any time: it reads no entry, and
+    /// nothing rests on what it says.
+    /// </summary>
+    public bool TryPrefetch(int hash)
+    {
+        if (_found < FoundToTrust)
+        {
+            return false;
+        }
+
+        var entry = (byte*)At(BucketOf(hash));
+        for (var offset = 0; Sse.IsSupported && entry is not null && offset < PrefetchedBytes; offset += LineBytes)
+        {
+            Sse.Prefetch1(entry + offset);
+        }
+
+        return entry is not null;
     }
 
     /// <summary>Takes a value in the place of the one that the key had. One that is large for this memory is not kept.</summary>
