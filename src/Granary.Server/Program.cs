@@ -8,10 +8,11 @@ if (ProcessLimits.Shortage() is { } shortage)
     return 1;
 }
 
+NativeHeap.Share();
 if (CommandLine.Serves(args))
 {
     ManagedHeap.MakeRoom(args);
+    SiloTypes.BeginLoading();
 }
 
-NativeHeap.Share();
 return await CommandLine.Run(args);

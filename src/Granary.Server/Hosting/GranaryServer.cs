@@ -77,9 +77,6 @@ internal sealed partial class GranaryServer : IAsyncDisposable
 
         var loggers = LoggerFactory.Create(logging => LogOutput.Configure(logging, options.LogLevel, options.LogFormat));
         var opening = Task.Run(() => OpenStorage(options, loggers, cancellationToken), cancellationToken);
-
-        // Needed soon, and long to make: the descriptors of the API.
-        _ = Task.Run(static () => EtcdServices.All, CancellationToken.None);
         WebApplicationBuilder builder;
         Storage storage;
         try

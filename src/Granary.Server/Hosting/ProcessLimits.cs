@@ -23,6 +23,8 @@ internal static class ProcessLimits
 
     private const long LeastMemory = 128L << 20;
 
+    private const string ControlGroupTasks = "/sys/fs/cgroup/pids.max";
+
     // As Linux numbers them.
     private const int Threads = 6;
     private const int Files = 7;
@@ -86,7 +88,8 @@ internal static class ProcessLimits
     {
         try
         {
-            return ulong.TryParse(File.ReadAllText("/sys/fs/cgroup/pids.max"), NumberStyles.AllowTrailingWhite, CultureInfo.InvariantCulture, out var max)
+            // The first exception of a process takes a hundredth of a second.
+            return File.Exists(ControlGroupTasks) && ulong.TryParse(File.ReadAllText(ControlGroupTasks), NumberStyles.AllowTrailingWhite, CultureInfo.InvariantCulture, out var max)
                 ? max
                 : ulong.MaxValue;
         }

@@ -72,7 +72,7 @@ internal static class WebComposition
 
         builder.Services.AddSingleton<HealthProbe>();
         builder.Services.AddSingleton<HealthEndpoints>();
-        builder.Services.AddSingleton(new GatewayRoutes(EtcdServices.All));
+        builder.Services.AddSingleton(static _ => new GatewayRoutes(EtcdServices.All));
         builder.Services.AddSingleton(new Passwords(options.BcryptCost));
         builder.Services.AddSingleton<Callers>();
         builder.Services.AddSingleton<SessionSharing>();
@@ -117,6 +117,9 @@ internal static class WebComposition
         }
 
         app.Run(MethodTable.Serve);
+
+        // The descriptors of the API are long to make, and a processor is free until the silo is there.
+        _ = EtcdServices.All;
         await silo;
         app.Services.BeginInstruments();
         return app;
