@@ -165,19 +165,47 @@ public sealed class LaggingStoreTests
         var rocks = new RocksStore(new RocksStoreOptions { Directory = place.StoreDirectory });
         using var store = new LaggingStore(rocks, 4 << 20);
         Put(store, 0, 1000);
-        Assert.False(Has(rocks));
+        Assert.False(Has(rocks, 0));
         using (var snapshot = store.Snapshot())
         {
             snapshot.Scan(Family.Latest, [], null).Dispose();
         }
 
-        Assert.True(SpinWait.SpinUntil(() => Has(rocks), Deadline), "RocksDB has not got the table");
+        Assert.True(SpinWait.SpinUntil(() => Has(rocks, 0), Deadline), "RocksDB has not got the table");
+    }
 
-        static bool Has(IStore store)
+    [Fact]
+    public void While_snapshots_hold_all_tables_writes_go_straight_to_RocksDB()
+    {
+        using var place = new StorePlace(onDisk: true);
+        var rocks = new RocksStore(new RocksStoreOptions { Directory = place.StoreDirectory });
+        using var store = new LaggingStore(rocks, SmallTableBytes);
+        var held = new List<IStoreSnapshot>();
+        for (var number = 0; number < 3 * ChangeTables.MaxInUse; number++)
         {
-            using var snapshot = store.Snapshot();
-            return Value(snapshot, Family.Latest, Bytes(0)) is not null;
+            Put(store, number, 1);
+            Assert.Equal(number >= ChangeTables.MaxInUse, Has(rocks, number));
+            held.Add(store.Snapshot());
+            store.CatchUp();
         }
+
+        Assert.Equal(Enumerable.Range(1, held.Count), held.Select(static snapshot => Entries(snapshot.Scan(Family.Latest, [], null)).Count));
+        held.ForEach(static snapshot => snapshot.Dispose());
+        Put(store, 100, 1);
+        Assert.True(Has(store, 100));
+        Assert.False(Has(rocks, 100));
+    }
+
+    [Fact]
+    public async Task A_drain_is_told_whoever_made_it()
+    {
+        using var place = new StorePlace(onDisk: true);
+        using var store = Open(place, SmallTableBytes);
+        var told = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
+        store.OnDrained = () => told.TrySetResult();
+        Put(store, 0, 1);
+        store.Flush();
+        await told.Task.WaitAsync(Deadline, Stop);
     }
 
     /// <summary>Behind its batch a step takes a snapshot (s), has RocksDB catch up (c), or lets the oldest snapshot go (x).</summary>
@@ -263,6 +291,12 @@ public sealed class LaggingStoreTests
 
     private static void Put(IStore store, int first, int count) =>
         Write(store, [.. Enumerable.Range(first, count).Select(static number => new Change('p', Family.Latest, Bytes(number), [], Bytes(number)))]);
+
+    private static bool Has(IStore store, int number)
+    {
+        using var snapshot = store.Snapshot();
+        return Value(snapshot, Family.Latest, Bytes(number)) is not null;
+    }
 
     private static string? Value(IStoreSnapshot snapshot, Family family, byte[] key) => snapshot.Read(family, key, 0, static (value, _) => Convert.ToHexString(value));
 

@@ -70,11 +70,17 @@ internal sealed class KeyRangeGrain : Grain, IKeyRangeGrain
         _large.Stop();
         _latches.FailAll(new EtcdException(EtcdError.Stopped));
 
-        // What is under way goes to its end. A decision sets the pump going, and the pump no longer begins a decision.
-        await _large.Decisions;
-        await _pump;
-        FailIfStopping(reason);
-        _writer.Detach();
+        try
+        {
+            // What is under way goes to its end. A decision sets the pump going, and the pump no longer begins a decision.
+            await _large.Decisions;
+            await _pump;
+        }
+        finally
+        {
+            FailIfStopping(reason);
+            _writer.Detach();
+        }
     }
 
     public ValueTask<PutResponse> Put(PutRequest request, Caller caller, CancellationToken cancellationToken) => _writer.Put(request, caller, cancellationToken);
@@ -125,13 +131,8 @@ internal sealed class KeyRangeGrain : Grain, IKeyRangeGrain
         }
     }
 
-    /// <summary>Wakes this activation from any thread, without a message.</summary>
-    private void QueuePump()
-    {
-        // Batches are for all callers: they do not belong to the trace of the first one.
-        using var flow = ExecutionContext.SuppressFlow();
-        GrainContext.Scheduler.QueueAction(PumpIfIdle);
-    }
+    /// <summary>Wakes this activation from any thread, without a message. Nothing of the caller's context goes along.</summary>
+    private void QueuePump() => GrainContext.Scheduler.QueueAction(PumpIfIdle);
 
     private void PumpIfIdle()
     {

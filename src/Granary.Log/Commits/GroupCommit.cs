@@ -92,6 +92,9 @@ internal sealed class GroupCommit
         _records.Flush();
         _replica.Apply(index, term);
         _replica.Publish();
+
+        // No term begins on a store that takes nothing.
+        _replica.Store.CatchUp();
         _records.Shown();
         if (state.ClusterId == 0)
         {

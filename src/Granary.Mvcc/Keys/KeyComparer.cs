@@ -13,6 +13,7 @@ public sealed class KeyComparer : IComparer<ByteString>, IEqualityComparer<ByteS
 
     public int GetHashCode(ByteString obj) => HashOf(obj.Span);
 
+    /// <summary>The hash of a key, with a seed of this process.</summary>
     public static int HashOf(ReadOnlySpan<byte> key)
     {
         var hash = new HashCode();

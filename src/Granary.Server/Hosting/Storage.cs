@@ -163,7 +163,9 @@ internal sealed partial class Storage : IDisposable
         try
         {
             var space = new DiskSpace(directory.Path, lagging, TimeProvider.System, loggers.CreateLogger<DiskSpace>());
-            return (new Replica(lagging) { HasRoomForHistory = () => space.Room() != DiskRoom.Compactions }, space);
+            var replica = new Replica(lagging) { HasRoomForHistory = () => space.Room() != DiskRoom.Compactions };
+            lagging.OnDrained = replica.Refresh;
+            return (replica, space);
         }
         catch
         {

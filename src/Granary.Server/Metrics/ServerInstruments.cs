@@ -71,7 +71,7 @@ internal sealed class ServerInstruments
             () => figures.Value.PendingCompactionBytes);
         Gauge("granary.store.compactions.running", "Compactions of files at work.", () => figures.Value.RunningCompactionsCount);
         Gauge("granary.store.flushes.running", "Flushes of memtables at work.", () => figures.Value.RunningFlushesCount);
-        Gauge("granary.store.snapshots", "Snapshots of the store that are held.", () => figures.Value.SnapshotsCount);
+        Gauge("granary.store.snapshots", "Snapshots of RocksDB that are held; states between two drains share one.", () => figures.Value.SnapshotsCount);
     }
 
     private void AddServer(ICommitLog log, ILeadership leadership, ReadBarrier barrier, ServerOptions options)

@@ -193,6 +193,7 @@ public sealed partial class Replica : IDisposable
     {
         lock (_publishing)
         {
+            ObjectDisposedException.ThrowIf(_isDisposed, this);
             Show(State);
         }
     }
@@ -230,8 +231,13 @@ public sealed partial class Replica : IDisposable
 
     public void Dispose()
     {
-        _isDisposed = true;
-        _current.Dispose();
+        // Others may refresh the view at any time.
+        lock (_publishing)
+        {
+            _isDisposed = true;
+            _current.Dispose();
+        }
+
         _batch.Dispose();
         _store.Dispose();
     }

@@ -16,7 +16,7 @@ public static class ReplicaCopy
     // Written together, and last.
     private static readonly Family[] AsAWhole = [Family.Meta, Family.Auth];
 
-    private static readonly Family[] InParts = [.. Enum.GetValues<Family>().Except(AsAWhole)];
+    private static readonly Family[] InParts = [.. Families.All.Except(AsAWhole)];
 
     /// <summary>The state that a snapshot of a store holds.</summary>
     public static ReplicaState StateOf(IStoreSnapshot snapshot) => ReplicaState.Load(snapshot);
@@ -66,7 +66,7 @@ public static class ReplicaCopy
     public static void Fill(IStore store, IEnumerable<byte[]> chunks)
     {
         using var batch = store.CreateBatch();
-        foreach (var family in Enum.GetValues<Family>())
+        foreach (var family in Families.All)
         {
             Empty(store, batch, family);
         }

@@ -1,3 +1,4 @@
+using Granary.Mvcc.Keys;
 using Granary.Storage.Replicas;
 using Granary.Storage.Stores;
 
@@ -240,12 +241,7 @@ internal sealed class StoreFiller : IDisposable
 
         public bool Equals(ReadOnlySpan<byte> alternate, byte[] other) => alternate.SequenceEqual(other);
 
-        public int GetHashCode(ReadOnlySpan<byte> alternate)
-        {
-            var hash = new HashCode();
-            hash.AddBytes(alternate);
-            return hash.ToHashCode();
-        }
+        public int GetHashCode(ReadOnlySpan<byte> alternate) => KeyComparer.HashOf(alternate);
 
         public byte[] Create(ReadOnlySpan<byte> alternate) => alternate.ToArray();
     }

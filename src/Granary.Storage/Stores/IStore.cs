@@ -18,7 +18,7 @@ public interface IStore : IDisposable
     /// <summary>The state that all batches so far have made.</summary>
     IStoreSnapshot Snapshot();
 
-    /// <summary>Makes snapshots from now on hold nothing back from <see cref="Reclaim"/> that was deleted before the call.</summary>
+    /// <summary>Has all writes so far leave the tables in front of the store, if it has any. Only then can <see cref="Reclaim"/> find what they deleted.</summary>
     /// <exception cref="StoreFullException">The disk is full.</exception>
     void CatchUp()
     {

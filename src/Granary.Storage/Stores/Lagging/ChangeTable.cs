@@ -30,7 +30,7 @@ internal sealed class ChangeTable
     {
         _bytes = GC.AllocateUninitializedArray<byte>(bytes);
         _entries = GC.AllocateUninitializedArray<Entry>(bytes / BytesPerEntry);
-        _buckets = new int[BitOperations.RoundUpToPowerOf2((uint)_entries.Length * 2)];
+        _buckets = new int[BitOperations.RoundUpToPowerOf2((uint)Math.Max(1, _entries.Length * 2))];
         Clear();
     }
 
@@ -42,12 +42,10 @@ internal sealed class ChangeTable
     /// <summary>Puts less deletions of <see cref="Family.Latest"/>. RocksDB estimates the keys in its memtable in the same way.</summary>
     public int AddedKeys { get; private set; }
 
-    /// <summary>Whether a batch would go into the table if that were empty.</summary>
-    public bool CanTake(RocksBatch batch) => !batch.HasRanges && batch.Bytes.Length <= _bytes.Length && batch.Count <= _entries.Length;
+    /// <summary>Whether there is room for a batch, and it deletes no range.</summary>
+    public bool Takes(RocksBatch batch) => !batch.HasRanges && (long)Bytes + batch.Bytes.Length <= _bytes.Length && Count + batch.Count <= _entries.Length;
 
-    public bool HasRoomFor(RocksBatch batch) => Bytes + batch.Bytes.Length <= _bytes.Length && Count + batch.Count <= _entries.Length;
-
-    /// <summary>Adds a batch that deletes no range, and for which there is room.</summary>
+    /// <summary>Adds a batch that it <see cref="Takes"/>.</summary>
     public void Add(RocksBatch batch)
     {
         batch.Bytes.CopyTo(_bytes.AsSpan(Bytes));

@@ -1,4 +1,3 @@
-using System.Collections.Concurrent;
 using Granary.Storage.Stores.Rocks;
 
 namespace Granary.Storage.Stores.Lagging;
@@ -13,12 +12,8 @@ public sealed class LaggingStore : IStore
     // A scan sorts what it sees of a table. When that is more than this, the table is drained early for the sake of the next scans.
     private const int MaxSortedEntries = 256;
 
-    // One table is written while another is drained.
-    private const int MaxSpareTables = 2;
-
     private readonly RocksStore _store;
-    private readonly int _tableBytes;
-    private readonly ConcurrentQueue<ChangeTable> _spares = new();
+    private readonly ChangeTables _tables;
     private readonly AutoResetEvent _hasWork = new(initialState: false);
     private readonly Action<int> _onSort;
     private readonly Thread _thread;
@@ -41,20 +36,30 @@ public sealed class LaggingStore : IStore
 
     private volatile bool _isWantedEarly;
     private volatile bool _hasFailed;
+    private bool _hasDrained;
     private bool _isDisposed;
 
     /// <param name="store">Nobody else writes it from now on. It is disposed of with this.</param>
-    /// <param name="tableBytes">Bytes of keys and values in one table. A larger batch goes straight to RocksDB, as does one that deletes a range.</param>
+    /// <param name="tableBytes">
+    /// Bytes of keys and values in one table. A larger batch goes straight to RocksDB. So does one that deletes a range, and every batch while snapshots hold
+    /// all tables.
+    /// </param>
     public LaggingStore(RocksStore store, int tableBytes)
     {
         _store = store;
-        _tableBytes = tableBytes;
+        _tables = new ChangeTables(tableBytes);
         _onSort = OnSort;
         _below = Share(store.Snapshot());
-        _table = NewTable();
+        _table = _tables.Take();
         _thread = new Thread(Run) { IsBackground = true, Name = "granary store" };
         _thread.Start();
     }
+
+    /// <summary>
+    /// Called by this store's thread after a drain. A snapshot from before it should be exchanged for a new one: it holds a table, and what it reads from
+    /// RocksDB is not cached.
+    /// </summary>
+    public Action? OnDrained { get; set; }
 
     public long SizeBytes => _store.SizeBytes + WaitingBytes;
 
@@ -82,16 +87,17 @@ public sealed class LaggingStore : IStore
     public void Write(IStoreBatch batch)
     {
         var changes = (RocksBatch)batch;
+        if (changes.HasRanges)
+        {
+            // Most of what has to be in RocksDB before it gets there while other writers go on.
+            CatchUp();
+        }
+
         using var writing = _writing.EnterScope();
         ObjectDisposedException.ThrowIf(_isDisposed, this);
-        if (!_table.Value.CanTake(changes))
+        if (_tables.IsWithoutRoom(_table))
         {
-            Freeze();
-            Drain();
-            using var draining = _draining.EnterScope();
-            WriteThrough(changes);
-            changes.Clear();
-            return;
+            TryAnotherTable();
         }
 
         if (_hasFailed)
@@ -100,16 +106,23 @@ public sealed class LaggingStore : IStore
             Drain();
         }
 
-        if (!_table.Value.HasRoomFor(changes))
+        if (!_table.Value.Takes(changes))
         {
             Freeze();
             _hasWork.Set();
         }
 
-        _table.Value.Add(changes);
-        lock (_gate)
+        if (_table.Value.Takes(changes))
         {
+            _table.Value.Add(changes);
+            using var gate = _gate.EnterScope();
             _count = _table.Value.Count;
+        }
+        else
+        {
+            Drain();
+            using var draining = _draining.EnterScope();
+            WriteThrough(changes);
         }
 
         changes.Clear();
@@ -143,11 +156,7 @@ public sealed class LaggingStore : IStore
         _store.Flush();
     }
 
-    public void Reclaim(Family family)
-    {
-        CatchUp();
-        _store.Reclaim(family);
-    }
+    public void Reclaim(Family family) => _store.Reclaim(family);
 
     public void Dispose()
     {
@@ -196,6 +205,11 @@ public sealed class LaggingStore : IStore
                 {
                     Drain();
                 }
+
+                if (Interlocked.Exchange(ref _hasDrained, false))
+                {
+                    OnDrained?.Invoke();
+                }
             }
             catch (Exception)
             {
@@ -214,6 +228,18 @@ public sealed class LaggingStore : IStore
         }
     }
 
+    // The table is empty, so what is below it stays.
+    private void TryAnotherTable()
+    {
+        var (before, next) = (_table, _tables.Take());
+        lock (_gate)
+        {
+            _table = next;
+        }
+
+        before.Release();
+    }
+
     /// <summary>Begins a new table, unless this one is empty. One table is frozen at most: a writer who is faster than the thread drains the one before.</summary>
     private void Freeze()
     {
@@ -223,7 +249,7 @@ public sealed class LaggingStore : IStore
         }
 
         Drain();
-        var next = NewTable();
+        var next = _tables.Take();
         lock (_gate)
         {
             _frozenTable = _table.Value;
@@ -239,6 +265,10 @@ public sealed class LaggingStore : IStore
         if (_frozen is { } frozen)
         {
             WriteThrough(frozen);
+
+            // Not told from here: the caller may hold a lock that the one who is told needs.
+            Volatile.Write(ref _hasDrained, true);
+            _hasWork.Set();
         }
 
         _hasFailed = false;
@@ -256,16 +286,5 @@ public sealed class LaggingStore : IStore
         }
 
         before.Release();
-    }
-
-    private Shared<ChangeTable> NewTable() => new(_spares.TryDequeue(out var spare) ? spare : new ChangeTable(_tableBytes), Recycle);
-
-    private void Recycle(ChangeTable table)
-    {
-        if (_spares.Count < MaxSpareTables)
-        {
-            table.Clear();
-            _spares.Enqueue(table);
-        }
     }
 }

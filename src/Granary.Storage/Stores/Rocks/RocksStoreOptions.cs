@@ -24,7 +24,7 @@ public sealed record RocksStoreOptions
 
     /// <summary>
     /// Bytes of memory for everything. <see cref="MemtableBytes"/> has a third, <see cref="ValueCacheBytes"/> a quarter, the tables of
-    /// <see cref="TableBytes"/> a twelfth at most, and <see cref="BlockCacheBytes"/> the rest.
+    /// <see cref="TableBytes"/> a twelfth unless snapshots hold more of them, and <see cref="BlockCacheBytes"/> the rest.
     /// </summary>
     public long MemoryBytes
     {
