@@ -3,7 +3,7 @@ using Granary.Storage.Stores.Rocks;
 namespace Granary.Storage.Stores.Lagging;
 
 /// <summary>
-/// Keeps the newest writes in a table in front of RocksDB, so that no write waits for RocksDB. A full table is frozen, and a thread of this store drains it
+/// Keeps the newest writes in a table in front of RocksDB, so that few writes wait for RocksDB. A full table is frozen, and a thread of this store drains it
 /// into RocksDB as one batch, in key order. A snapshot has all that was written before it, wherever that is. A crash loses the tables, as it loses what
 /// RocksDB has not flushed: whole batches, the newest ones.
 /// </summary>
@@ -18,9 +18,13 @@ public sealed class LaggingStore : IStore
     private readonly Action<int> _onSort;
     private readonly Thread _thread;
 
-    // Taken in this order. Held while the table is added to or frozen; while RocksDB is written; while the four fields below change or are read together.
+    // The three locks are taken in this order. This one is held while the table is added to or frozen.
     private readonly Lock _writing = new();
+
+    // Held while RocksDB is written.
     private readonly Lock _draining = new();
+
+    // Held while the next four fields change, or are read together.
     private readonly Lock _gate = new();
 
     // The state before the table's first entry: RocksDB's own, or the frozen table on top of that.

@@ -6,6 +6,6 @@ namespace Granary.Storage.Stores.Rocks;
 /// </summary>
 internal interface IOrderedChanges
 {
-    /// <summary>Adds them to a batch. Each call adds the same.</summary>
+    /// <summary>Adds them to a batch. They stay, so that a write that has failed can be tried again.</summary>
     void AddTo(IStoreBatch batch);
 }
