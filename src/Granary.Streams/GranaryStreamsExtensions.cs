@@ -1,8 +1,11 @@
 using Granary.Storage.Replicas;
 using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Options;
 using Orleans.Configuration;
 using Orleans.Hosting;
 using Orleans.Runtime;
+using Orleans.Serialization;
+using Orleans.Storage;
 using Orleans.Streams;
 
 namespace Granary.Streams;
@@ -18,7 +21,11 @@ public static class GranaryStreamsExtensions
     /// </summary>
     public static ISiloBuilder AddGranaryStreams(this ISiloBuilder silo)
     {
-        silo.AddMemoryGrainStorage("PubSubStore");
+        // By generated codecs: the default, JSON by reflection, does not work in a native server.
+        silo.AddMemoryGrainStorage(
+            "PubSubStore",
+            static (OptionsBuilder<MemoryGrainStorageOptions> store) =>
+                store.Configure<Serializer>(static (options, serializer) => options.GrainStorageSerializer = new OrleansGrainStorageSerializer(serializer)));
         silo.Services.AddSingleton<WatchDemand>();
         AddProvider(silo, CommitStream.ProviderName, CommitStream.Of, static _ => Task.CompletedTask, StreamPubSubType.ExplicitGrainBasedAndImplicit);
         AddProvider(silo, CommitStream.WatchProviderName, CommitStream.WatchesOf, static services => services.GetRequiredService<WatchDemand>().Begun, StreamPubSubType.ImplicitOnly);

@@ -290,6 +290,27 @@ public sealed partial class SettingsTests : IDisposable
         };
     }
 
+    [Theory]
+    [InlineData("name: one\nname: two", "two")]
+    [InlineData("initial-cluster-token: &same two\nname: *same", "two")]
+    [InlineData("{ \"name\": \"null\" }", "null")]
+    [InlineData("name: !!str 2", "2")]
+    [InlineData("name: ~", "default")]
+    [InlineData("# nothing", "default")]
+    [InlineData("---", "default")]
+    public void A_file_is_read_as_YAML_has_it(string yaml, string name) => Assert.Equal(name, ReadFile(yaml).Options.Name);
+
+    [Theory]
+    [InlineData("- name", "line 1: settings are written as name: value")]
+    [InlineData("name: one\ndata-dir: *other", "line 2: there is no anchor &other")]
+    [InlineData("name: !env HOST", "line 1: the tag !env has no meaning here")]
+    [InlineData("name: \"\\Uffffffff\"", "line 1: ")]
+    [InlineData("[a]: b", "line 1: a setting's name is a text")]
+    [InlineData("name: one\n---\nname: two", "line 2: ")]
+    [InlineData("name: [[[[[[[[[[[[[[[[[[[[[[[[[[[[[[[[[]]]]]]]]]]]]]]]]]]]]]]]]]]]]]]]]]", "line 1: this is nested too deeply")]
+    public void A_file_that_is_no_list_of_settings_is_refused(string yaml, string reason) =>
+        Assert.Contains(reason, Assert.Throws<SettingsException>(() => ReadFile(yaml)).Message, StringComparison.Ordinal);
+
     private (ServerOptions Options, List<string> Warnings) ReadFile(string yaml)
     {
         var warnings = new List<string>();

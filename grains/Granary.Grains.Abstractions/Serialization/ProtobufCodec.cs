@@ -1,5 +1,6 @@
 using System.Buffers;
 using System.Collections.Concurrent;
+using System.Diagnostics.CodeAnalysis;
 using System.Reflection;
 using Google.Protobuf;
 using Orleans.Serialization;
@@ -27,7 +28,7 @@ public sealed class ProtobufCodec : IGeneralizedCodec, IGeneralizedCopier, IType
 
     bool? ITypeFilter.IsTypeAllowed(Type type) => IsSupported(type) ? true : null;
 
-    [return: System.Diagnostics.CodeAnalysis.NotNullIfNotNull(nameof(input))]
+    [return: NotNullIfNotNull(nameof(input))]
     public object? DeepCopy(object? input, CopyContext context) => input;
 
     public void WriteField<TBufferWriter>(ref Writer<TBufferWriter> writer, uint fieldIdDelta, Type? expectedType, object? value)
@@ -63,7 +64,8 @@ public sealed class ProtobufCodec : IGeneralizedCodec, IGeneralizedCopier, IType
 
     private static bool IsSupported(Type type) => type == typeof(ByteString) || (typeof(IMessage).IsAssignableFrom(type) && type.IsClass);
 
-    private static MessageParser Parser(Type type) => Parsers.GetOrAdd(
-        type,
-        static type => (MessageParser)type.GetProperty("Parser", BindingFlags.Public | BindingFlags.Static)!.GetValue(null)!);
+    private static MessageParser Parser(Type type) => Parsers.GetOrAdd(type, FindParser);
+
+    [UnconditionalSuppressMessage("Trimming", "IL2070", Justification = "A native server keeps all of Granary.Protos.")]
+    private static MessageParser FindParser(Type type) => (MessageParser)type.GetProperty("Parser", BindingFlags.Public | BindingFlags.Static)!.GetValue(null)!;
 }

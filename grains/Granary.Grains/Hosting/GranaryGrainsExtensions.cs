@@ -57,11 +57,9 @@ public static class GranaryGrainsExtensions
         silo.AddGrainDirectory(HomeDirectory.OfSilos, static (_, _) => new HomeDirectory(GrainHomes.OfSilo));
 
         // What was never counted shows as 0, and not as nothing: so the instruments are there before anything is.
-        foreach (var instruments in (Type[])[typeof(KeyRangeMetrics), typeof(WatchMetrics), typeof(LeaseMetrics)])
-        {
-            RuntimeHelpers.RunClassConstructor(instruments.TypeHandle);
-        }
-
+        RuntimeHelpers.RunClassConstructor(typeof(KeyRangeMetrics).TypeHandle);
+        RuntimeHelpers.RunClassConstructor(typeof(WatchMetrics).TypeHandle);
+        RuntimeHelpers.RunClassConstructor(typeof(LeaseMetrics).TypeHandle);
         return silo;
     }
 

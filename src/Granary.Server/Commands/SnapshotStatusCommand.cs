@@ -1,6 +1,6 @@
 using System.CommandLine;
 using System.Globalization;
-using System.Text.Json;
+using System.Text.Json.Nodes;
 using Granary.Storage.Snapshots;
 using Spectre.Console;
 
@@ -20,14 +20,14 @@ internal static class SnapshotStatusCommand
             var status = await ConsoleProgress.Run(progress => Task.Run(() => Read(path, progress, cancellationToken), cancellationToken));
             if (parsed.GetValue(json))
             {
-                Console.WriteLine(JsonSerializer.Serialize(new
+                Console.WriteLine(new JsonObject
                 {
-                    hash = status.Hash,
-                    revision = status.Revision,
-                    totalKey = status.TotalKeys,
-                    totalSize = status.TotalSizeBytes,
-                    version = status.StorageVersion,
-                }));
+                    ["hash"] = status.Hash,
+                    ["revision"] = status.Revision,
+                    ["totalKey"] = status.TotalKeys,
+                    ["totalSize"] = status.TotalSizeBytes,
+                    ["version"] = status.StorageVersion,
+                }.ToJsonString());
             }
             else
             {

@@ -1,6 +1,6 @@
 using System.CommandLine;
 using System.Globalization;
-using System.Text.Json;
+using System.Text.Json.Nodes;
 using Google.Protobuf;
 using Granary.Mvcc.Errors;
 using Granary.Protos;
@@ -136,20 +136,20 @@ internal static class StatusCommand
         return $"[{color}]{share.ToString("P1", CultureInfo.InvariantCulture)}[/] of {ByteSize.Text(status.DbSizeQuota)}";
     }
 
-    private static string Json(string address, StatusResponse status) => JsonSerializer.Serialize(new
+    private static string Json(string address, StatusResponse status) => new JsonObject
     {
-        endpoint = address,
-        healthy = IsWell(status),
-        errors = status.Errors.Select(error => error.Trim()),
-        memberId = status.Header.MemberId.ToString("x", CultureInfo.InvariantCulture),
-        clusterId = status.Header.ClusterId.ToString("x", CultureInfo.InvariantCulture),
-        version = status.Version,
-        storageVersion = status.StorageVersion,
-        revision = status.Header.Revision,
-        term = status.RaftTerm,
-        index = status.RaftAppliedIndex,
-        dbSize = status.DbSize,
-        dbSizeInUse = status.DbSizeInUse,
-        dbSizeQuota = status.DbSizeQuota,
-    });
+        ["endpoint"] = address,
+        ["healthy"] = IsWell(status),
+        ["errors"] = new JsonArray([.. status.Errors.Select(static error => (JsonNode)error.Trim())]),
+        ["memberId"] = status.Header.MemberId.ToString("x", CultureInfo.InvariantCulture),
+        ["clusterId"] = status.Header.ClusterId.ToString("x", CultureInfo.InvariantCulture),
+        ["version"] = status.Version,
+        ["storageVersion"] = status.StorageVersion,
+        ["revision"] = status.Header.Revision,
+        ["term"] = status.RaftTerm,
+        ["index"] = status.RaftAppliedIndex,
+        ["dbSize"] = status.DbSize,
+        ["dbSizeInUse"] = status.DbSizeInUse,
+        ["dbSizeQuota"] = status.DbSizeQuota,
+    }.ToJsonString();
 }

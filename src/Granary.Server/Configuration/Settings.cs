@@ -1,7 +1,6 @@
 using System.Collections;
 using System.Security.Authentication;
 using YamlDotNet.Core;
-using YamlDotNet.Serialization;
 
 namespace Granary.Server.Configuration;
 
@@ -170,7 +169,7 @@ internal static class Settings
     // What secures connections has sections of its own, whose entries are named as the flags are, but for where those speak of peers.
     private static IEnumerable<KeyValuePair<string, object?>> Opened(KeyValuePair<string, object?> entry) =>
         entry.Key is not (ClientSecuritySection or PeerSecuritySection) ? [entry]
-        : entry.Value is IDictionary<object, object?> section ? section.Select(inner => KeyValuePair.Create(FlagOf(entry.Key, inner.Key.ToString()!), inner.Value))
+        : entry.Value is Dictionary<string, object?> section ? section.Select(inner => KeyValuePair.Create(FlagOf(entry.Key, inner.Key), inner.Value))
         : entry.Value is null or "" or "false" ? []
         : throw new SettingsException($"{entry.Key} is a section: its settings stand below it");
 
@@ -183,7 +182,7 @@ internal static class Settings
     {
         try
         {
-            return new DeserializerBuilder().Build().Deserialize<Dictionary<string, object?>?>(File.ReadAllText(path)) ?? [];
+            return YamlFile.Entries(File.ReadAllText(path));
         }
         catch (Exception exception) when (exception is IOException or UnauthorizedAccessException)
         {
@@ -191,7 +190,7 @@ internal static class Settings
         }
         catch (YamlException exception)
         {
-            throw new SettingsException($"{path}, line {exception.Start.Line}: {exception.InnerException?.Message ?? exception.Message}");
+            throw new SettingsException($"{path}, line {exception.Start.Line}: {exception.Message}");
         }
     }
 
@@ -199,7 +198,7 @@ internal static class Settings
     private static IEnumerable<(string Value, string Source)> Texts(string source, object? value) => value switch
     {
         null or "" => [],
-        IDictionary<object, object?> section => section.SelectMany(entry => Texts($"{source}.{entry.Key}", entry.Value)),
+        Dictionary<string, object?> section => section.SelectMany(entry => Texts($"{source}.{entry.Key}", entry.Value)),
         IEnumerable<object> list => Texts(source, string.Join(',', list)),
         _ => [(value.ToString()!, source)],
     };

@@ -1,5 +1,6 @@
 using System.Globalization;
 using System.Text.Json;
+using System.Text.Json.Serialization;
 using Granary.Log.Engines.Postgres;
 using Npgsql;
 using Orleans.Runtime;
@@ -10,7 +11,7 @@ namespace Granary.Server.Membership;
 /// Which silos there are, in the database of the log. Orleans' own table for PostgreSQL asks for scripts to be run by hand before the first
 /// start; this one is made with the others. A row changes only together with the version of them all, as the contract wants it.
 /// </summary>
-internal sealed class PostgresMembershipTable(PostgresDatabase database) : IMembershipTable
+internal sealed partial class PostgresMembershipTable(PostgresDatabase database) : IMembershipTable
 {
     public Task InitializeMembershipTable(bool tryInitTableVersion) => Task.CompletedTask;
 
@@ -150,11 +151,11 @@ internal sealed class PostgresMembershipTable(PostgresDatabase database) : IMemb
         entry.RoleName,
         entry.ProxyPort,
         entry.StartTime,
-        entry.SuspectTimes?.Select(static suspect => new Suspicion(suspect.Item1.ToParsableString(), suspect.Item2)).ToList() ?? []));
+        entry.SuspectTimes?.Select(static suspect => new Suspicion(suspect.Item1.ToParsableString(), suspect.Item2)).ToList() ?? []), RowJson.Default.Row);
 
     private static MembershipEntry Decode(string text)
     {
-        var row = JsonSerializer.Deserialize<Row>(text)!;
+        var row = JsonSerializer.Deserialize(text, RowJson.Default.Row)!;
         return new MembershipEntry
         {
             SiloAddress = SiloAddress.FromParsableString(row.Address),
@@ -172,4 +173,7 @@ internal sealed class PostgresMembershipTable(PostgresDatabase database) : IMemb
         string Address, SiloStatus Status, string? HostName, string? SiloName, string? RoleName, int ProxyPort, DateTime StartTime, List<Suspicion> Suspicions);
 
     private sealed record Suspicion(string By, DateTime At);
+
+    [JsonSerializable(typeof(Row))]
+    private sealed partial class RowJson : JsonSerializerContext;
 }
