@@ -9,14 +9,16 @@ RUN npm ci --no-audit --no-fund && npm run build
 
 FROM mcr.microsoft.com/dotnet/sdk:10.0 AS build
 ARG VERSION
+RUN apt-get update && apt-get install -y --no-install-recommends gcc libc6-dev zlib1g-dev
 WORKDIR /source
 COPY . .
 COPY --from=console /console/dist src/Granary.Console/dist
-RUN dotnet publish src/Granary.Server -c Release -r linux-$(dpkg --print-architecture | sed s/amd64/x64/) --self-contained false ${VERSION:+-p:Version=$VERSION} -o /granary \
+RUN dotnet publish src/Granary.Server -c Release -p:Native=true ${VERSION:+-p:Version=$VERSION} -o /granary \
+ && rm /granary/granary.dbg \
  && mkdir /data
 
 # Without a shell or a package manager, as a user that is not root.
-FROM mcr.microsoft.com/dotnet/aspnet:10.0-noble-chiseled
+FROM mcr.microsoft.com/dotnet/runtime-deps:10.0-noble-chiseled
 COPY --from=build /granary /granary
 COPY --from=build --chown=$APP_UID /data /data
 USER $APP_UID

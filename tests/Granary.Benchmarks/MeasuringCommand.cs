@@ -1,6 +1,6 @@
 using System.CommandLine;
-using Granary.Benchmarks.Comparisons;
 using Granary.Benchmarks.Reports;
+using Granary.Testing;
 
 namespace Granary.Benchmarks;
 
@@ -15,7 +15,7 @@ internal static class MeasuringCommand
     {
         var granary = new Option<string?>("--granary")
         {
-            Description = "The granary.dll, or the executable beside it. [default: publishes src/Granary.Server]",
+            Description = "The program granary. [default: publishes the native one, which takes some minutes]",
         };
         var quick = new Option<bool>("--quick") { Description = "Fewer keys, one round: a first impression." };
         var json = FileOption("--json", "Write all figures into this file too.");
@@ -28,26 +28,22 @@ internal static class MeasuringCommand
 
         command.SetAction(async (parsed, cancellationToken) =>
         {
-            var published = Directory.CreateTempSubdirectory("granary-bench-");
-            try
-            {
-                var build = parsed.GetValue(granary) is { } path
-                    ? GranaryBuild.At(path)
-                    : await GranaryBuild.Publish(published.FullName, cancellationToken);
-                Environment.SetEnvironmentVariable("GRANARY_SERVER", build.Assembly);
-                Console.WriteLine($"Granary: {build.Description}. {Environment.ProcessorCount} CPUs, shared by server and load generator.");
-                var conditions = await Conditions.Now(build.Description, cancellationToken);
-                var report = new Report(conditions, Console.Out, parsed.GetValue(json), parsed.GetValue(chart));
-                report.Save();
-                await run(parsed, parsed.GetValue(quick), report, cancellationToken);
-                report.WriteTargets();
-            }
-            finally
-            {
-                published.Delete(recursive: true);
-            }
+            var program = Path.GetFullPath(parsed.GetValue(granary) ?? await Publish(cancellationToken));
+            Environment.SetEnvironmentVariable(GranaryProgram.Variable, program);
+            var build = File.Exists($"{GranaryProgram.UnderTest}.dll") ? "on the runtime" : "native";
+            Console.WriteLine($"Granary: {build}. {Environment.ProcessorCount} CPUs, shared by server and load generator.");
+            var report = new Report(await Conditions.Now(build, cancellationToken), Console.Out, parsed.GetValue(json), parsed.GetValue(chart));
+            report.Save();
+            await run(parsed, parsed.GetValue(quick), report, cancellationToken);
+            report.WriteTargets();
         });
         return command;
+    }
+
+    private static Task<string> Publish(CancellationToken cancellationToken)
+    {
+        Console.Error.WriteLine("Publishing Granary. That takes some minutes, unless nothing has changed.");
+        return Repository.Tool("publish-server", cancellationToken);
     }
 
     private static Option<FileInfo?> FileOption(string name, string description)

@@ -10,8 +10,8 @@ public sealed class ManagedHeapTests
     private static CancellationToken Stop => TestContext.Current.CancellationToken;
 
     [Theory]
-    [InlineData(null, "2000000")]
-    [InlineData("1000000", "1000000")]
+    [InlineData(null, "1000000")]
+    [InlineData("2000000", "2000000")]
     public async Task It_is_the_same_process_with_the_same_arguments(string? given, string expected)
     {
         await using var server = Server.NotStarted(Product.Granary, "--engine=memory", "--initial-cluster-token= ä ");
@@ -23,9 +23,9 @@ public sealed class ManagedHeapTests
         await server.StartAgain(Stop);
         Assert.Single(Strings("environ"), $"{Setting}={expected}");
         var arguments = Strings("cmdline");
-        Assert.Equal(["dotnet", Server.GranaryAssembly(), "serve"], arguments[..3]);
+        Assert.Equal([GranaryProgram.UnderTest, "serve"], arguments[..2]);
         Assert.Contains("--initial-cluster-token= ä ", arguments);
-        Assert.Equal("dotnet\n", File.ReadAllText($"/proc/{server.ProcessId}/comm"));
+        Assert.Equal("granary\n", File.ReadAllText($"/proc/{server.ProcessId}/comm"));
 
         // Tools that look into the process find it.
         using var tool = new Socket(AddressFamily.Unix, SocketType.Stream, ProtocolType.Unspecified);

@@ -12,7 +12,7 @@ public sealed class StartFailureTests
     [InlineData("ulimit -n 160", "files may be open")]
     [InlineData("ulimit -n 512", "files may be open")]
     [InlineData("ulimit -v 4000000", "the address space is limited")]
-    [InlineData("export DOTNET_GCHeapHardLimit=0x2000000", "of memory may be used")]
+    [InlineData("export DOTNET_GCHeapHardLimit=2000000", "of memory may be used")]
     public Task Too_little_of_what_the_system_gives(string limit, string said) => MustRefuse(limit, ["--data-dir=data"], said);
 
     [Theory]
@@ -61,7 +61,7 @@ public sealed class StartFailureTests
                 : [$"--listen-client-urls={address}"];
             string[] advertised = flags.Any(static flag => flag.StartsWith("--config", StringComparison.Ordinal)) ? [] : [$"--advertise-client-urls={address}"];
             var ended = await Tool.End(
-                Tool.Start("bash", ["-c", $"cd {home} && {before} && timeout 60 \"$@\"", "bash", "dotnet", Server.GranaryAssembly(), "serve", .. flags, .. own, .. advertised]),
+                Tool.Start("bash", ["-c", $"cd {home} && {before} && timeout 60 \"$@\"", "bash", GranaryProgram.UnderTest, "serve", .. flags, .. own, .. advertised]),
                 Stop);
             Assert.True(ended.ExitCode == 1, $"exit code {ended.ExitCode}: {ended.All}");
             Assert.Equal("", ended.Output);

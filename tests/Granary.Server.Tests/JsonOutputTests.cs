@@ -86,7 +86,7 @@ public sealed class JsonOutputTests : IDisposable
     public async Task A_server_that_crashes_says_why_in_the_form_of_its_log_and_ends_as_any_that_crashes(string format)
     {
         var file = Path.Combine(_directory, "crash");
-        using var server = Tool.StartGranary(Crash.At(file), Flags($"--log-format={format}"));
+        using var server = Crash.At(file, Flags($"--log-format={format}"));
         var said = await UntilReady(server);
         await File.WriteAllTextAsync(file, "", Stop);
         var run = await Tool.End(server, Stop);

@@ -67,7 +67,7 @@ public sealed class StatusCommandTests
         using var process = Tool.Start(
             systemd,
             [
-                "-c", "\"$@\" & echo $!; wait $!", "systemd", "dotnet", Testing.Server.GranaryAssembly(),
+                "-c", "\"$@\" & echo $!; wait $!", "systemd", GranaryProgram.UnderTest,
                 "--engine=memory", $"--listen-client-urls={address}", $"--advertise-client-urls={address}", "--log-format=json",
             ],
             ("NOTIFY_SOCKET", path));

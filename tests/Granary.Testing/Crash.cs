@@ -1,3 +1,5 @@
+using System.Diagnostics;
+
 namespace Granary.Testing;
 
 /// <summary>An exception that nobody catches, in a program that is under test.</summary>
@@ -8,6 +10,7 @@ public static class Crash
 
     internal const string FileVariable = "GRANARY_TEST_CRASH_FILE";
 
-    /// <summary>The environment of a process that crashes as soon as a file is there.</summary>
-    public static (string Name, string Value)[] At(string file) => [("DOTNET_STARTUP_HOOKS", typeof(Crash).Assembly.Location), (FileVariable, file)];
+    /// <summary>Starts a Granary that crashes as soon as a file is there. It is the one on the runtime: a native program loads no code of a test.</summary>
+    public static Process At(string file, string[] arguments) =>
+        Tool.Start(GranaryProgram.OnRuntime, arguments, ("DOTNET_STARTUP_HOOKS", typeof(Crash).Assembly.Location), (FileVariable, file));
 }

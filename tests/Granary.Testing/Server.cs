@@ -1,7 +1,6 @@
 using System.Collections.Concurrent;
 using System.Diagnostics;
 using System.Globalization;
-using System.Reflection;
 using Grpc.Net.Client;
 
 namespace Granary.Testing;
@@ -29,6 +28,8 @@ public sealed class Server : IAsyncDisposable
         : Silos > 1 ? (await PostgresServer.StartForThisProcess()).ConnectionString()
         : null);
 
+    private static readonly string[] LackWords = ["missing native code", "Dynamic code generation is not supported", nameof(MissingMethodException)];
+
     private static readonly TimeSpan StartDeadline = TimeSpan.FromSeconds(180);
     private static readonly TimeSpan StopDeadline = TimeSpan.FromSeconds(120);
 
@@ -42,6 +43,7 @@ public sealed class Server : IAsyncDisposable
     private readonly List<Server> _companions = [];
     private readonly Server? _first;
     private Process? _process;
+    private string? _lack;
 
     static Server() => AppDomain.CurrentDomain.ProcessExit += (_, _) =>
     {
@@ -79,6 +81,9 @@ public sealed class Server : IAsyncDisposable
     /// <summary>Variables that its process gets beside those of this one.</summary>
     public IDictionary<string, string> Variables { get; } = new Dictionary<string, string>();
 
+    /// <summary>Whether a Granary's next start is of <see cref="GranaryProgram.OnRuntime"/>, whichever program is under test.</summary>
+    public bool IsOnRuntime { get; set; }
+
     public GrpcChannel Channel { get; private set; }
 
     public string Log => string.Join('\n', _log);
@@ -98,7 +103,7 @@ public sealed class Server : IAsyncDisposable
         }
         catch
         {
-            await server.DisposeAsync();
+            await server.Remove();
             throw;
         }
     }
@@ -200,11 +205,21 @@ public sealed class Server : IAsyncDisposable
         return exitCode;
     }
 
+    /// <exception cref="InvalidOperationException">A native Granary has lacked code. Orleans only logs that, and often finds another way.</exception>
     public async ValueTask DisposeAsync()
+    {
+        await Remove();
+        if (_companions.Prepend(this).Select(static server => server._lack).FirstOrDefault(static lack => lack is not null) is { } lack)
+        {
+            throw new InvalidOperationException($"The native server lacks code; src/Granary.Server/Native/README.md says what to do. {lack}");
+        }
+    }
+
+    private async Task Remove()
     {
         foreach (var companion in _companions)
         {
-            await companion.DisposeAsync();
+            await companion.Remove();
         }
 
         Channel.Dispose();
@@ -250,6 +265,11 @@ public sealed class Server : IAsyncDisposable
                 return;
             }
 
+            if (LackWords.Any(words => text.Contains(words, StringComparison.Ordinal)))
+            {
+                _lack ??= text;
+            }
+
             _log.Enqueue(text);
             if (_log.Count > KeptLogLines)
             {
@@ -291,8 +311,7 @@ public sealed class Server : IAsyncDisposable
         var arguments = start.ArgumentList;
         if (Product == Product.Granary)
         {
-            start.FileName = Environment.ProcessPath is { } host && Path.GetFileName(host) == "dotnet" ? host : "dotnet";
-            arguments.Add(GranaryAssembly());
+            start.FileName = IsOnRuntime ? GranaryProgram.OnRuntime : GranaryProgram.UnderTest;
             arguments.Add("serve");
         }
         else
@@ -324,15 +343,6 @@ public sealed class Server : IAsyncDisposable
         }
 
         return start;
-    }
-
-    /// <summary>The granary.dll that is under test.</summary>
-    public static string GranaryAssembly()
-    {
-        var path = Environment.GetEnvironmentVariable("GRANARY_SERVER") is { Length: > 0 } named
-            ? named
-            : typeof(Server).Assembly.GetCustomAttributes<AssemblyMetadataAttribute>().Single(data => data.Key == "GranaryServer").Value!;
-        return File.Exists(path) ? path : throw new InvalidOperationException($"Granary is not built: {path} is missing.");
     }
 
     private void Forget(Process process)

@@ -35,10 +35,7 @@ public sealed record Tool(int ExitCode, string Output, string Error)
     public static Process StartGranary(params string[] arguments) => StartGranary([], arguments);
 
     /// <inheritdoc cref="StartGranary(string[])"/>
-    public static Process StartGranary((string Name, string Value)[] environment, string[] arguments) => Start(
-        Environment.ProcessPath is { } host && Path.GetFileName(host) == "dotnet" ? host : "dotnet",
-        [Server.GranaryAssembly(), .. arguments],
-        environment);
+    public static Process StartGranary((string Name, string Value)[] environment, string[] arguments) => Start(GranaryProgram.UnderTest, arguments, environment);
 
     /// <summary>Starts etcdctl; its streams are to be read.</summary>
     public static Process StartEtcdctl(Server server, params string[] arguments) =>

@@ -1,3 +1,5 @@
+using System.Diagnostics.CodeAnalysis;
+using System.Runtime.CompilerServices;
 using Microsoft.Extensions.Options;
 using Orleans.Configuration;
 using Orleans.Dashboard;
@@ -21,12 +23,20 @@ internal static class GrainDashboardSilo
         var start = silo.Services.Last(static service => service.ServiceType == typeof(IHostedService));
         silo.Services.Remove(start);
         silo.Services.AddHostedService(services => new InBackground((IHostedService)start.ImplementationFactory!(services)));
+        if (!RuntimeFeature.IsDynamicCodeSupported)
+        {
+            var profiler = silo.Services.Last(static service => service.ServiceType == typeof(IIncomingGrainCallFilter));
+            silo.Services.Remove(profiler);
+            silo.Services.AddSingleton<IIncomingGrainCallFilter>(services =>
+                new ProfilingByInterface((IIncomingGrainCallFilter)ActivatorUtilities.CreateInstance(services, profiler.ImplementationType!)));
+        }
     }
 
     /// <summary>
     /// Leaves out the grains of the dashboard where it is off: silos of the cluster that have it would find them here, where nothing is that they need. A
     /// program with grains of its own may have added it by itself.
     /// </summary>
+    [UnconditionalSuppressMessage("Trimming", "IL2026", Justification = "Classes are only taken out.")]
     public static void LeaveOutGrainsOfNoDashboard(this ISiloBuilder silo) =>
         silo.Services.AddOptions<GrainTypeOptions>().PostConfigure<IServiceProviderIsService>(static (types, services) =>
         {

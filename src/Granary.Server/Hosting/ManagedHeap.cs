@@ -15,7 +15,7 @@ internal static class ManagedHeap
     // With one of these it stays as it is: a size that is given, or a tool that waits for this very start of the runtime.
     private static readonly string[] Obstacles = [Setting, "COMPlus_GCgen0size", "DOTNET_DiagnosticPorts"];
 
-    private const long Bytes = 32L << 20;
+    private const long Bytes = 16L << 20;
 
     // Of a small machine's memory.
     private const int LeastShare = 16;

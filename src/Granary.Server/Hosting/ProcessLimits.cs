@@ -59,7 +59,7 @@ internal static class ProcessLimits
         var addresses = Of(AddressSpace);
         if (addresses < LeastAddressSpace)
         {
-            return $"the address space is limited to {addresses >> 20} MiB, which says nothing of the memory in use: lift that limit (ulimit -v unlimited), and limit the memory by a control group or by DOTNET_GCHeapHardLimit";
+            return $"the address space is limited to {addresses >> 20} MiB, which says nothing of the memory in use: lift that limit (ulimit -v unlimited), and limit the memory by a control group or by DOTNET_GCHeapHardLimit (bytes, hexadecimal, without 0x)";
         }
 
         var memory = GC.GetGCMemoryInfo().TotalAvailableMemoryBytes;

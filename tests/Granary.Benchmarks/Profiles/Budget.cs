@@ -44,13 +44,7 @@ internal sealed class Budget(TimeSpan warmup, TimeSpan duration, TextWriter outp
 
     private async Task<(double Microseconds, IReadOnlyDictionary<string, double> Shares)> Measure(Workload workload, CancellationToken cancellationToken)
     {
-        await using var server = Server.NotStarted(Product.Granary);
-        foreach (var (name, value) in StackSamples.Variables)
-        {
-            server.Variables[name] = value;
-        }
-
-        await server.StartAgain(cancellationToken);
+        await using var server = await Server.Start(Product.Granary, cancellationToken);
         await Fill.Run(new Uri(server.Address), _keys, cancellationToken);
         var load = new LoadOptions
         {

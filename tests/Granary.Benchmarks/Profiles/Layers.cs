@@ -1,9 +1,7 @@
-using System.Text.RegularExpressions;
-
 namespace Granary.Benchmarks.Profiles;
 
-/// <summary>The parts of the server that its processor time is told by.</summary>
-internal static partial class Layers
+/// <summary>The parts of the native server that its processor time is told by. The names of its methods are in granary.dbg beside it.</summary>
+internal static class Layers
 {
     /// <summary>Threads without work that look for some before they sleep.</summary>
     public const string Looking = "threads that look for work";
@@ -19,23 +17,26 @@ internal static partial class Layers
         ("librocksdb.so", "RocksDB: snapshots, cursors"),
     ];
 
-    // Else the innermost frame decides that is of one of these assemblies; those of the system are on behalf of their callers.
+    // How the names begin of the runtime's functions that are not its collector's: what allocates, stores references and dispatches calls.
+    private static readonly string[] Runtime = ["Rh", "S_P_CoreLib_System_Runtime_TypeCast", "S_P_CoreLib_System_Runtime_CachedInterfaceDispatch"];
+
+    // Else the innermost frame decides that is of one of these assemblies, with which a method's name begins. Those of the system are on behalf of their callers.
     private static readonly (string Assembly, string Layer)[] Assemblies =
     [
-        ("Granary.Storage", "replica"),
-        ("Granary.Log", "log"),
-        ("Granary.Mvcc", "evaluation"),
-        ("Granary.Grains", "grains"),
+        ("Granary_Storage", "replica"),
+        ("Granary_Log", "log"),
+        ("Granary_Mvcc", "evaluation"),
+        ("Granary_Grains", "grains"),
         ("granary", "facade"),
-        ("Granary.Protos", "messages"),
-        ("Google.Protobuf", "messages"),
-        ("Granary.Streams", "Orleans"),
+        ("Granary_Protos", "messages"),
+        ("Google_Protobuf", "messages"),
+        ("Granary_Streams", "Orleans"),
         ("Orleans", "Orleans"),
         ("Grpc", "gRPC"),
-        ("Microsoft.AspNetCore", "Kestrel, HTTP/2"),
-        ("System.Net", "sockets"),
+        ("Microsoft_AspNetCore", "Kestrel, HTTP/2"),
+        ("System_Net", "sockets"),
         ("OpenTelemetry", "metrics"),
-        ("System.Diagnostics", "metrics"),
+        ("System_Diagnostics", "metrics"),
     ];
 
     /// <param name="thread">The name of the thread.</param>
@@ -55,37 +56,14 @@ internal static partial class Layers
             }
         }
 
-        if (thread == ".NET Tiered Com" || frames.Any(static frame => frame.Contains("libclrjit.so", StringComparison.Ordinal)))
-        {
-            return "compiling";
-        }
-
-        if (thread is ".NET BGC" || (frames.Count > 0 && frames[0].Contains("libcoreclr.so", StringComparison.Ordinal)))
+        if (thread is ".NET BGC" || frames.Any(static frame => frame.Contains(" WKS::", StringComparison.Ordinal)) || Runtime.Any(name => IsOf(frames[0], name)))
         {
             return "runtime: memory, calls";
         }
 
-        foreach (var frame in frames)
-        {
-            if (AssemblyOf(frame) is { } assembly
-                && Array.Find(Assemblies, known => assembly.StartsWith(known.Assembly, StringComparison.Ordinal)).Layer is { } layer)
-            {
-                return layer;
-            }
-        }
-
-        return Else;
+        return frames.Select(static frame => Array.Find(Assemblies, known => IsOf(frame, known.Assembly)).Layer).FirstOrDefault(static layer => layer is not null) ?? Else;
     }
 
-    /// <summary>Where a managed frame is from: compiled at run time it names its assembly, compiled ahead it lies in the assembly's file.</summary>
-    private static string? AssemblyOf(string frame) =>
-        DeclaringAssembly().Match(frame) is { Success: true } compiled ? compiled.Groups[1].Value
-        : AssemblyFile().Match(frame) is { Success: true } file ? file.Groups[1].Value
-        : null;
-
-    [GeneratedRegex(@"\[([\w.]+)\] [^\]]*::")]
-    private static partial Regex DeclaringAssembly();
-
-    [GeneratedRegex(@"/([\w.]+)\.dll\)$")]
-    private static partial Regex AssemblyFile();
+    // A frame is an address, a name and a file.
+    private static bool IsOf(string frame, string beginning) => frame.TrimStart().Split(' ', 2) is [_, var name] && name.StartsWith(beginning, StringComparison.Ordinal);
 }

@@ -7,15 +7,6 @@ internal static class StackSamples
 {
     private const string SamplesPerSecond = "499";
 
-    /// <summary>What a .NET process has to be started with, so that its methods have names.</summary>
-    public static IReadOnlyDictionary<string, string> Variables { get; } = new Dictionary<string, string>
-    {
-        ["DOTNET_PerfMapEnabled"] = "1",
-
-        // Else code lies at two addresses, and only one of them is named.
-        ["DOTNET_EnableWriteXorExecute"] = "0",
-    };
-
     /// <summary>The share of each layer in the processor time that a process takes while it is watched.</summary>
     /// <exception cref="InvalidOperationException">There is no perf, or it may not look.</exception>
     public static async Task<IReadOnlyDictionary<string, double>> Take(int processId, TimeSpan duration, CancellationToken cancellationToken)
@@ -31,8 +22,6 @@ internal static class StackSamples
         finally
         {
             File.Delete(file);
-            File.Delete(Path.Combine(Path.GetTempPath(), $"perf-{processId}.map"));
-            File.Delete(Path.Combine(Path.GetTempPath(), $"perfinfo-{processId}.map"));
         }
     }
 

@@ -91,12 +91,26 @@ public sealed class PostgresMemberTests : PostgresTest
         await Leads(third);
         Assert.Equal(2L, await Database.Execute("SELECT term FROM granary.leadership", Stop));
 
-        await Cluster(third).MemberPromoteAsync(new MemberPromoteRequest { ID = added.ID }, cancellationToken: Stop);
+        // It may take a moment to find the new leader, and is refused until it has caught up.
+        await Eventually.Holds("it is promoted", () => TryPromote(third, added.ID), Generous, Stop);
         await IsRefused(EtcdErrors.MemberNotLearner, Cluster(third).MemberPromoteAsync(new MemberPromoteRequest { ID = added.ID }, cancellationToken: Stop));
         await Eventually.Holds("it serves as the others", async () => !(await Status(learner)).IsLearner, Generous, Stop);
         await third.Kill(Stop);
         await Leads(learner);
         Assert.Equal(3, await Put(learner, "a", "2"));
+    }
+
+    private static async Task<bool> TryPromote(Server server, ulong id)
+    {
+        try
+        {
+            await Cluster(server).MemberPromoteAsync(new MemberPromoteRequest { ID = id }, cancellationToken: Stop);
+            return true;
+        }
+        catch (RpcException exception) when ((exception.StatusCode, exception.Status.Detail) == EtcdErrors.LearnerNotReady)
+        {
+            return false;
+        }
     }
 
     private static Protos.Cluster.ClusterClient Cluster(Server server) => new(server.Channel);

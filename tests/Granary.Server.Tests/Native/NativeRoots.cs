@@ -1,0 +1,259 @@
+using System.Collections.Frozen;
+using System.Collections.Immutable;
+using System.Reflection;
+using System.Text.Json;
+using System.Text.Json.Serialization.Metadata;
+using System.Xml.Linq;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Options;
+using Orleans.Dashboard;
+using Orleans.Serialization.Activators;
+using Orleans.Serialization.Cloning;
+using Orleans.Serialization.Codecs;
+using Orleans.Serialization.Configuration;
+using Orleans.Serialization.Invocation;
+using Orleans.Serialization.Serializers;
+
+namespace Granary.Server.Tests.Native;
+
+/// <summary>
+/// Finds the generic types that Orleans makes while it runs, which the native compiler cannot see. It has a running silo make the codec and the copier of everything
+/// that can be sent, and looks at what has come of it.
+/// </summary>
+internal sealed class NativeRoots
+{
+    private const BindingFlags Instance = BindingFlags.Instance | BindingFlags.Public | BindingFlags.NonPublic | BindingFlags.DeclaredOnly;
+
+    // Those of the server, and not those of the tests in this process.
+    private static readonly HashSet<Assembly> Parts =
+        [.. typeof(GranaryHost).Assembly.GetCustomAttributes<ApplicationPartAttribute>().Select(static part => Assembly.Load(part.AssemblyName))];
+
+    // The container's stand-ins for these are gone from a codec once it is made.
+    private static readonly Type[] Injected = [typeof(IFieldCodec<>), typeof(IDeepCopier<>), typeof(IValueSerializer<>), typeof(IActivator<>)];
+
+    private static readonly Type[] Collections =
+    [
+        typeof(List<>), typeof(HashSet<>), typeof(Dictionary<,>), typeof(ImmutableArray<>), typeof(ImmutableHashSet<>), typeof(ImmutableDictionary<,>), typeof(FrozenSet<>),
+        typeof(FrozenDictionary<,>),
+    ];
+
+    private readonly IServiceProvider _services;
+    private readonly HashSet<object> _seen = new(ReferenceEqualityComparer.Instance);
+    private readonly HashSet<Type> _sent = [];
+
+    // Made by reflection, or read by it.
+    private readonly HashSet<Type> _roots = [];
+
+    private NativeRoots(IServiceProvider services) => _services = services;
+
+    /// <summary>The text of Roots.xml.</summary>
+    /// <param name="services">Those of a server with Orleans' dashboard.</param>
+    public static string Of(IServiceProvider services)
+    {
+        var roots = new NativeRoots(services);
+        roots.AddMessages();
+        roots.AddDashboardAnswers();
+        return roots.Text();
+    }
+
+    private void AddMessages()
+    {
+        var manifest = _services.GetRequiredService<IOptions<TypeManifestOptions>>().Value;
+#pragma warning disable IL2026, CS0618 // The lists are only read.
+        Type[] makers = [.. manifest.Serializers, .. manifest.FieldCodecs, .. manifest.Copiers, .. manifest.Converters, .. manifest.Activators];
+#pragma warning restore IL2026, CS0618
+        var types = makers.Where(IsOfServer).SelectMany(static maker => maker.GetInterfaces()).SelectMany(static face => face.GenericTypeArguments);
+        foreach (var type in types)
+        {
+            Send(type);
+            if (type is { ContainsGenericParameters: true, IsGenericType: true })
+            {
+                SendOpen(type.GetGenericTypeDefinition());
+            }
+        }
+    }
+
+    /// <summary>A generic type may come as an object or behind an interface, so that no field names it.</summary>
+    private void SendOpen(Type open)
+    {
+        var parameters = open.GetGenericArguments();
+        if (parameters.Any(static parameter => parameter.IsValueType))
+        {
+            // Orleans reads the interfaces of every codec. The compiler keeps the types in them only if classes may stand for their parameters.
+            _roots.Add(open);
+        }
+        else if (parameters.All(static parameter => parameter.GetGenericParameterConstraints().Length == 0))
+        {
+            Send(open.MakeGenericType([.. parameters.Select(static _ => typeof(string))]));
+        }
+
+        // Subscriptions to streams are kept in memory storage, whose generic grain methods are called with bytes.
+        if (open == typeof(GrainState<>) || open.Name.Contains("IMemoryStorageGrain", StringComparison.Ordinal))
+        {
+            Send(open.MakeGenericType(typeof(ReadOnlyMemory<byte>)));
+        }
+    }
+
+    private void Send(Type type)
+    {
+        if (type.ContainsGenericParameters || !_sent.Add(type))
+        {
+            return;
+        }
+
+        // Orleans copies a struct bit by bit unless it sees a field that must be copied itself: so it has to see them all.
+        if (type is { IsValueType: true, IsEnum: false } && !type.FullName!.StartsWith("System.", StringComparison.Ordinal))
+        {
+            _roots.Add(type);
+        }
+
+        var codecs = _services.GetRequiredService<CodecProvider>();
+        Look(codecs.TryGetCodec(type));
+        Look(codecs.TryGetDeepCopier(type));
+
+        // What is inside may be sent by itself, or as an object.
+        foreach (var piece in Pieces(type).Concat(Companions(type)))
+        {
+            Send(piece);
+        }
+    }
+
+    private void AddDashboardAnswers()
+    {
+        var options = new JsonSerializerOptions { IncludeFields = true, TypeInfoResolver = new DefaultJsonTypeInfoResolver() };
+        options.MakeReadOnly();
+        var client = typeof(DashboardOptions).Assembly.GetTypes().Single(static type => type.Name == "IDashboardClient");
+        var written = new HashSet<Type>();
+
+        // Its version is of a type without a name.
+        foreach (var anonymous in client.Assembly.GetTypes().Where(static type => type.Name.Contains("AnonymousType", StringComparison.Ordinal) && type.GetProperty("version") is not null))
+        {
+            Write(anonymous.MakeGenericType(typeof(string)));
+        }
+
+        foreach (var method in client.GetMethods())
+        {
+            // Task<Immutable<T>>
+            Write(method.ReturnType.GenericTypeArguments[0].GenericTypeArguments[0]);
+        }
+
+        void Write(Type type)
+        {
+            if (!written.Add(type))
+            {
+                return;
+            }
+
+            var info = options.GetTypeInfo(type);
+            if (info.Kind == JsonTypeInfoKind.Object && Nullable.GetUnderlyingType(type) is null)
+            {
+                _roots.Add(type);
+            }
+
+            if (info.Converter.GetType().IsGenericType)
+            {
+                _roots.Add(info.Converter.GetType());
+            }
+
+            foreach (var inner in info.Properties.Select(static property => property.PropertyType).Concat([info.KeyType, info.ElementType, Nullable.GetUnderlyingType(type)]).OfType<Type>())
+            {
+                Write(inner);
+            }
+        }
+    }
+
+    /// <summary>Notes a codec, a copier or an activator, and those that it holds.</summary>
+    private void Look(object? made)
+    {
+        if (made is null || !IsMaker(made.GetType()) || !_seen.Add(made))
+        {
+            return;
+        }
+
+        if (made.GetType().IsGenericType)
+        {
+            // Orleans has told the compiler of the others.
+            _roots.Add(made.GetType());
+        }
+
+        foreach (var service in made.GetType().GetConstructors().SelectMany(static constructor => constructor.GetParameters()).Select(static parameter => parameter.ParameterType))
+        {
+            if (service.IsGenericType && Injected.Contains(service.GetGenericTypeDefinition()))
+            {
+                Inject(service);
+            }
+        }
+
+        for (var type = made.GetType(); type is not null; type = type.BaseType)
+        {
+            foreach (var field in type.GetFields(Instance))
+            {
+                var held = field.GetValue(made);
+                if (held is not null && field.FieldType.IsGenericType && Injected.Contains(field.FieldType.GetGenericTypeDefinition()))
+                {
+                    Inject(field.FieldType);
+                }
+
+                Look(held);
+            }
+        }
+    }
+
+    private void Inject(Type service)
+    {
+        _roots.Add(_services.GetRequiredService(service).GetType());
+        Send(service.GenericTypeArguments[0]);
+    }
+
+    private string Text()
+    {
+        // Types that differ only in classes share their code: one stands for all.
+        var types = _roots.OrderBy(Name, StringComparer.Ordinal).DistinctBy(Shape).ToList();
+        var assemblies =
+            from assembly in Parts.Union(types.Select(static type => type.Assembly))
+            orderby assembly.GetName().Name
+            select new XElement(
+                "Assembly",
+                new XAttribute("Name", assembly.GetName().Name!),
+                from type in types where type.Assembly == assembly select new XElement("Type", new XAttribute("Name", Name(type)), All()));
+        var comment = new XComment(" Written by NativeRootsTests: see README.md beside this file. ");
+        return new XDocument(comment, new XElement("Directives", new XElement("Application", assemblies))) + "\n";
+
+        static XAttribute All() => new("Dynamic", "Required All");
+    }
+
+    private static bool IsOfServer(Type type) => Parts.Contains(type.Assembly);
+
+    /// <summary>The answer to a call, and the collections that may stand behind an interface.</summary>
+    private static IEnumerable<Type> Companions(Type type)
+    {
+        if (type.IsAssignableTo(typeof(IInvokable)) && type.BaseType?.GenericTypeArguments is [var answer])
+        {
+            return [typeof(Response<>).MakeGenericType(answer)];
+        }
+
+        return !type.IsInterface ? [] : Collections
+            .Where(collection => collection.GetGenericArguments().Length == type.GenericTypeArguments.Length)
+            .Select(collection => collection.MakeGenericType(type.GenericTypeArguments))
+            .Concat(type.GenericTypeArguments.Select(static element => element.MakeArrayType()))
+            .Where(type.IsAssignableFrom);
+    }
+
+    private static bool IsMaker(Type type) => type != typeof(CodecProvider) && type.GetInterfaces().Any(static face =>
+        face == typeof(IFieldCodec) || face == typeof(IDeepCopier) || face == typeof(IBaseCodec) || face == typeof(IValueSerializer) || face == typeof(IBaseCopier)
+        || (face.IsGenericType && face.GetGenericTypeDefinition() == typeof(IActivator<>)));
+
+    /// <summary>A type and all that its name is made of.</summary>
+    private static IEnumerable<Type> Pieces(Type type) => [type, .. (type.HasElementType ? [type.GetElementType()!] : type.GenericTypeArguments).SelectMany(Pieces)];
+
+    private static string Shape(Type type) =>
+        type.IsConstructedGenericType ? $"{type.GetGenericTypeDefinition()}<{string.Join(',', type.GenericTypeArguments.Select(static part => part.IsValueType ? Shape(part) : "class"))}>"
+        : type.ToString();
+
+    // As the runtime's own, but without versions, which change with each build.
+    private static string Name(Type type) =>
+        type.IsArray ? $"{Name(type.GetElementType()!)}[]"
+        : type.IsConstructedGenericType
+            ? $"{type.GetGenericTypeDefinition().FullName}[{string.Join(',', type.GenericTypeArguments.Select(static part => $"[{Name(part)},{part.Assembly.GetName().Name}]"))}]"
+        : type.FullName!;
+}

@@ -1,0 +1,31 @@
+using Granary.Testing;
+
+namespace Granary.Server.Tests.Native;
+
+/// <summary>A native server has the code of all that Orleans makes while it runs.</summary>
+[Collection("one server at a time")]
+public sealed class NativeRootsTests
+{
+    private const string Writing = "GRANARY_WRITE_ROOTS";
+
+    private static CancellationToken Stop => TestContext.Current.CancellationToken;
+
+    [Fact]
+    public async Task The_roots_name_the_codecs_of_all_that_silos_can_send()
+    {
+        await using var server = await InProcessServer.Start(Stop, static options => options with { EnableGrainDashboard = true });
+        var needed = NativeRoots.Of(server.Services);
+        var file = Path.Combine(Repository.Root, "src", "Granary.Server", "Native", "Roots.xml");
+        if (Environment.GetEnvironmentVariable(Writing) is { Length: > 0 })
+        {
+            await File.WriteAllTextAsync(file, needed, Stop);
+        }
+
+        var named = await File.ReadAllTextAsync(file, Stop);
+        Assert.True(named == needed, $"""
+            Roots.xml is out of date. This writes it anew: {Writing}=1 tests/run --only Server --filter-class '*NativeRoots*'
+            It lacks:
+            {string.Join('\n', needed.Split('\n').Except(named.Split('\n')))}
+            """);
+    }
+}
