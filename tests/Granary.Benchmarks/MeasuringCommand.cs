@@ -42,7 +42,7 @@ internal static class MeasuringCommand
 
     private static Task<string> Publish(CancellationToken cancellationToken)
     {
-        Console.Error.WriteLine("Publishing Granary. That takes some minutes, unless nothing has changed.");
+        Console.Error.WriteLine("Publishing Granary. That takes some minutes.");
         return Repository.Tool("publish-server", cancellationToken);
     }
 
