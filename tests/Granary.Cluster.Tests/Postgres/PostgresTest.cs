@@ -22,12 +22,12 @@ public abstract class PostgresTest : IAsyncLifetime
 
     public async ValueTask DisposeAsync()
     {
-        foreach (var server in _servers)
+        // A server that has lacked code throws here. The others and the database end all the same.
+        await using (Database)
         {
-            await server.DisposeAsync();
+            await Task.WhenAll(_servers.Select(static server => server.DisposeAsync().AsTask()));
         }
 
-        await Database.DisposeAsync();
         GC.SuppressFinalize(this);
     }
 

@@ -178,31 +178,30 @@ internal sealed class NativeRoots
 
         foreach (var service in made.GetType().GetConstructors().SelectMany(static constructor => constructor.GetParameters()).Select(static parameter => parameter.ParameterType))
         {
-            if (service.IsGenericType && Injected.Contains(service.GetGenericTypeDefinition()))
-            {
-                Inject(service);
-            }
+            Inject(service);
         }
 
         for (var type = made.GetType(); type is not null; type = type.BaseType)
         {
             foreach (var field in type.GetFields(Instance))
             {
-                var held = field.GetValue(made);
-                if (held is not null && field.FieldType.IsGenericType && Injected.Contains(field.FieldType.GetGenericTypeDefinition()))
+                if (field.GetValue(made) is { } held)
                 {
                     Inject(field.FieldType);
+                    Look(held);
                 }
-
-                Look(held);
             }
         }
     }
 
+    /// <summary>Notes the container's stand-in for a service, if it has one.</summary>
     private void Inject(Type service)
     {
-        _roots.Add(_services.GetRequiredService(service).GetType());
-        Send(service.GenericTypeArguments[0]);
+        if (service.IsGenericType && Injected.Contains(service.GetGenericTypeDefinition()))
+        {
+            _roots.Add(_services.GetRequiredService(service).GetType());
+            Send(service.GenericTypeArguments[0]);
+        }
     }
 
     private string Text()
@@ -215,11 +214,9 @@ internal sealed class NativeRoots
             select new XElement(
                 "Assembly",
                 new XAttribute("Name", assembly.GetName().Name!),
-                from type in types where type.Assembly == assembly select new XElement("Type", new XAttribute("Name", Name(type)), All()));
+                from type in types where type.Assembly == assembly select new XElement("Type", new XAttribute("Name", Name(type)), new XAttribute("Dynamic", "Required All")));
         var comment = new XComment(" Written by NativeRootsTests: see README.md beside this file. ");
         return new XDocument(comment, new XElement("Directives", new XElement("Application", assemblies))) + "\n";
-
-        static XAttribute All() => new("Dynamic", "Required All");
     }
 
     private static bool IsOfServer(Type type) => Parts.Contains(type.Assembly);
