@@ -1,3 +1,6 @@
+using System.Net;
+using System.Net.Sockets;
+
 namespace Granary.Snapshots.Tests;
 
 /// <summary>Moving in from an etcd that speaks TLS: who trusts whom, and what is said when somebody does not.</summary>
@@ -65,6 +68,29 @@ public sealed class TlsTests : SnapshotTest
         var refused = await Tool.Granary(Stop, "import", "--from", $"127.0.0.1:{port}", "--data-dir", PathOf("data"));
         Assert.Equal(1, refused.ExitCode);
         Assert.Contains("https://", refused.Error, StringComparison.Ordinal);
+    }
+
+    // Whether an etcd with TLS resets a connection without it, or closes it, depends on which of them is quicker.
+    [Theory]
+    [InlineData(0)]
+    [InlineData(5)]
+    public async Task An_endpoint_that_resets_the_connection_is_taken_for_one_with_tls(int bytesRead)
+    {
+        using var listener = new TcpListener(IPAddress.Loopback, 0);
+        listener.Start();
+        var import = Tool.Granary(Stop, "import", "--from", listener.LocalEndpoint.ToString()!, "--data-dir", PathOf("data"));
+        while (listener.AcceptSocketAsync(Stop).AsTask() is var accepted && await Task.WhenAny(accepted, import) == accepted)
+        {
+            using var connection = await accepted;
+            if (bytesRead > 0)
+            {
+                await connection.ReceiveAsync(new byte[bytesRead], Stop);
+            }
+
+            connection.Close(timeout: 0);
+        }
+
+        Assert.Contains("name it https://", (await import).Error, StringComparison.Ordinal);
     }
 
     [Fact]

@@ -8,6 +8,9 @@ namespace Granary.Server.Import;
 /// <summary>Says why a call to a server came to nothing, and what to do about it.</summary>
 internal static class ConnectionFailure
 {
+    private const string Unanswered =
+        "the server ended the connection without an answer: if it speaks TLS, name it https://HOST:PORT; if it asks for a certificate, give one with --cert and --key";
+
     public static string Of(RpcException exception)
     {
         for (var reason = exception.Status.DebugException; reason is not null; reason = reason.InnerException)
@@ -16,6 +19,11 @@ internal static class ConnectionFailure
             {
                 case SettingsException refused:
                     return refused.Message;
+
+                // A server that closes with bytes unread resets the connection. An IOException is of a call that had begun.
+                case SocketException { SocketErrorCode: SocketError.ConnectionReset or SocketError.Shutdown or SocketError.NotConnected }
+                    when exception.Status.DebugException is not IOException:
+                    return Unanswered;
                 case SocketException unreachable:
                     return $"the server cannot be reached: {unreachable.Message}";
                 case AuthenticationException noTls:
@@ -24,8 +32,6 @@ internal static class ConnectionFailure
         }
 
         // The call did not begin, and the network is well.
-        return exception.Status.DebugException is HttpRequestException
-            ? "the server ended the connection at once: if it speaks TLS, name it https://HOST:PORT; if it asks for a certificate, give one with --cert and --key"
-            : $"the server answered {exception.StatusCode}: {exception.Status.Detail}";
+        return exception.Status.DebugException is HttpRequestException ? Unanswered : $"the server answered {exception.StatusCode}: {exception.Status.Detail}";
     }
 }
