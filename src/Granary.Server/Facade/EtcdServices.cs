@@ -1,5 +1,6 @@
 using Granary.Protos;
 using Granary.Server.Configuration;
+using Granary.Server.Facade.Lean;
 using Grpc.Reflection;
 using ServiceDescriptor = Google.Protobuf.Reflection.ServiceDescriptor;
 
@@ -39,6 +40,7 @@ internal static class EtcdServices
         services.AddSingleton<Quota>();
         services.AddSingleton<Keyspace>();
         services.AddSingleton<KvService>();
+        services.AddSingleton<LeanMethods>();
         services.AddSingleton<WatchService>();
         services.AddSingleton<Watches>();
         services.AddSingleton<LeaseService>();

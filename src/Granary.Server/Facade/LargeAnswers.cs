@@ -57,7 +57,7 @@ internal static class LargeAnswers
         if (call.Feature<IHttpResponseBodyFeature>() is { } body and not InnerResponse)
         {
             var held = new HeldBody(body, share);
-            var features = call.GetHttpContext().Features;
+            var features = call.Http().Features;
             features.Set(held);
             features.Set<IHttpResponseBodyFeature>(held);
         }

@@ -26,7 +26,7 @@ internal sealed class LearnerCalls(RequestDelegate next, ILeadership leadership)
             return next(context);
         }
 
-        EndedCall.Write(context, EtcdError.NotSupportedForLearner.Code, EtcdError.NotSupportedForLearner.Text);
+        CallStatus.Write(context, EtcdError.NotSupportedForLearner.Code, EtcdError.NotSupportedForLearner.Text);
         return Task.CompletedTask;
     }
 }

@@ -1,5 +1,4 @@
 using Grpc.Core;
-using Microsoft.AspNetCore.Http.Features;
 
 namespace Granary.Server.Facade;
 
@@ -9,34 +8,33 @@ namespace Granary.Server.Facade;
 /// </summary>
 internal static class LibraryStatuses
 {
-    private const string Status = "grpc-status";
-    private const string Message = "grpc-message";
-    private const string Ok = "0";
-
     // Our services map every exception themselves: what the library reports so comes from before them.
     private const string Unmapped = "Exception was thrown by handler.";
 
     /// <summary>To be called when the call has been served.</summary>
-    public static void Translate(HttpContext context)
+    /// <param name="told">Where its status is.</param>
+    /// <returns>The call's code; null if it has none.</returns>
+    public static StatusCode? Translate(IHeaderDictionary told)
     {
-        // A stream that has begun tells at its end.
-        var told = context.Response.HasStarted ? context.Features.Get<IHttpResponseTrailersFeature>()?.Trailers : context.Response.Headers;
-        if (told is null || !told.TryGetValue(Status, out var status) || status == Ok)
+        var status = told.GrpcStatus;
+        if (status is [CallStatus.Ok])
         {
-            return;
+            return StatusCode.OK;
         }
 
-        var message = told[Message].ToString();
-        if (status == Code(StatusCode.Unknown) && message.StartsWith(Unmapped, StringComparison.Ordinal))
+        var code = int.TryParse(status, out var number) ? (StatusCode?)number : null;
+        var message = told.GrpcMessage.ToString();
+        if (code == StatusCode.Unknown && message.StartsWith(Unmapped, StringComparison.Ordinal))
         {
-            told[Status] = Code(StatusCode.Internal);
-            told[Message] = "grpc: error unmarshalling request";
+            code = StatusCode.Internal;
+            told.GrpcStatus = CallStatus.TextOf(StatusCode.Internal);
+            told.GrpcMessage = "grpc: error unmarshalling request";
         }
-        else if (status == Code(StatusCode.NotFound) && message.Length == 0)
+        else if (code == StatusCode.NotFound && message.Length == 0)
         {
-            told[Message] = "unknown service";
+            told.GrpcMessage = "unknown service";
         }
+
+        return code;
     }
-
-    private static string Code(StatusCode code) => ((int)code).ToString(System.Globalization.CultureInfo.InvariantCulture);
 }

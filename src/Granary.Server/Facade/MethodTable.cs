@@ -1,4 +1,5 @@
 using System.Collections.Frozen;
+using Granary.Server.Facade.Lean;
 using Grpc.Core;
 
 namespace Granary.Server.Facade;
@@ -14,7 +15,11 @@ internal sealed class MethodTable
     {
         var routes = new Routes(services);
         map(routes);
-        _methods = routes.DataSources.SelectMany(static source => source.Endpoints).Cast<RouteEndpoint>().ToFrozenDictionary(static method => method.RoutePattern.RawText!);
+        var lean = services.GetRequiredService<LeanMethods>();
+        _methods = routes.DataSources.SelectMany(static source => source.Endpoints).Cast<RouteEndpoint>().ToFrozenDictionary(
+            static method => method.RoutePattern.RawText!,
+            method => new RouteEndpoint(
+                lean.InFrontOf(method.RoutePattern.RawText!, method.RequestDelegate!), method.RoutePattern, method.Order, method.Metadata, method.DisplayName));
     }
 
     /// <summary>Finds the method of a call and goes on. A call of no method is answered in etcd's words, before anything else looks at it.</summary>
@@ -23,7 +28,7 @@ internal sealed class MethodTable
         var path = context.Request.Path.Value!;
         if (!_methods.TryGetValue(path, out var method))
         {
-            EndedCall.Write(context, StatusCode.Unimplemented, WhyUnknown(path));
+            CallStatus.Write(context, StatusCode.Unimplemented, WhyUnknown(path));
             return Task.CompletedTask;
         }
 

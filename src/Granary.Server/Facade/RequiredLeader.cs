@@ -16,7 +16,7 @@ internal sealed class RequiredLeader(RequestDelegate next, ILeadership leadershi
             return next(context);
         }
 
-        EndedCall.Write(context, EtcdError.NoLeader.Code, EtcdError.NoLeader.Text);
+        CallStatus.Write(context, EtcdError.NoLeader.Code, EtcdError.NoLeader.Text);
         return Task.CompletedTask;
     }
 }

@@ -1,4 +1,5 @@
 using Granary.Server.Metrics;
+using Grpc.Core;
 
 namespace Granary.Server.Facade;
 
@@ -15,14 +16,15 @@ internal sealed class ServedCalls(RequestDelegate next, RpcMetrics metrics, ISer
     {
         context.RequestServices = services;
         var metering = RpcMetering.Begin(metrics, context);
+        StatusCode? code = null;
         try
         {
             await next(context);
-            LibraryStatuses.Translate(context);
+            code = LibraryStatuses.Translate(CallStatus.PlaceIn(context));
         }
         finally
         {
-            metering.End(context);
+            metering.End(code ?? (context.RequestAborted.IsCancellationRequested ? StatusCode.Cancelled : StatusCode.Unknown));
         }
 
         if (context.Features.Get<HeldBody>() is { } body)

@@ -79,7 +79,7 @@ internal sealed class GatewayCall(HttpContext outer, GatewayMethod method, Reque
 
         var read = await answer.Reader.ReadAsync(outer.RequestAborted);
         var buffer = read.Buffer;
-        var json = JsonMessageWriter.Write(GrpcFrames.Read(ref buffer, method.Output)!);
+        var json = JsonMessageWriter.Write(GrpcFrames.Read(ref buffer, method.Output.Parser)!);
         answer.Reader.AdvanceTo(buffer.Start);
         PrepareAnswer();
         outer.Response.ContentLength = json.Length;
@@ -159,7 +159,7 @@ internal sealed class GatewayCall(HttpContext outer, GatewayMethod method, Reque
         {
             var read = await answers.ReadAsync(outer.RequestAborted);
             var buffer = read.Buffer;
-            while (GrpcFrames.Read(ref buffer, method.Output) is { } message)
+            while (GrpcFrames.Read(ref buffer, method.Output.Parser) is { } message)
             {
                 if (!outer.Response.HasStarted)
                 {

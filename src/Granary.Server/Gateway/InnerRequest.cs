@@ -1,11 +1,11 @@
 using System.IO.Pipelines;
-using System.Text.RegularExpressions;
+using Granary.Server.Facade;
 using Microsoft.AspNetCore.Http.Features;
 
 namespace Granary.Server.Gateway;
 
 /// <summary>The gRPC request that a gateway's call makes: as if a client had sent it, but within the process.</summary>
-internal sealed partial class InnerRequest : IRequestBodyPipeFeature, IHttpRequestLifetimeFeature, IHttpResetFeature, IDisposable
+internal sealed class InnerRequest : IRequestBodyPipeFeature, IHttpRequestLifetimeFeature, IHttpResetFeature, IDisposable
 {
     private const string MetadataPrefix = "Grpc-Metadata-";
     private const string TimeoutHeader = "grpc-timeout";
@@ -79,13 +79,10 @@ internal sealed partial class InnerRequest : IRequestBodyPipeFeature, IHttpReque
             }
             else if (name.Equals(TimeoutHeader, StringComparison.OrdinalIgnoreCase))
             {
-                headers[TimeoutHeader] = Timeout().IsMatch(value.ToString()) ? value : throw new MalformedJsonException($"invalid grpc-timeout: {value}");
+                headers[TimeoutHeader] = GrpcTimeout.TryParse(value, out _) ? value : throw new MalformedJsonException($"invalid grpc-timeout: {value}");
             }
         }
 
         return headers;
     }
-
-    [GeneratedRegex(@"^\d{1,8}[HMSmun]$")]
-    private static partial Regex Timeout();
 }

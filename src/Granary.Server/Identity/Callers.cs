@@ -1,5 +1,6 @@
 using Granary.Mvcc.Auth;
 using Granary.Mvcc.Errors;
+using Granary.Server.Facade;
 using Granary.Server.InCluster;
 using Granary.Server.Tls;
 using Granary.Storage.Replicas;
@@ -31,7 +32,7 @@ internal sealed class Callers(Replica replica, ITokens tokens)
             return direct.Caller;
         }
 
-        var http = context.GetHttpContext();
+        var http = context.Http();
         return ByToken(auth, http.Request.Headers)
             ?? (http.Features.Get<CertificateUser>()?.Name is { Length: > 0 } name ? Caller.Of(name) : Caller.Nobody);
     }

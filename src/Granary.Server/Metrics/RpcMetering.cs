@@ -1,14 +1,11 @@
 using System.Diagnostics;
 using Grpc.Core;
-using Microsoft.AspNetCore.Http.Features;
 
 namespace Granary.Server.Metrics;
 
 /// <summary>Counts a gRPC call when it begins and, by its status, when it ends.</summary>
 internal readonly struct RpcMetering
 {
-    private const string StatusKey = "grpc-status";
-
     private readonly RpcMetrics _metrics;
     private readonly RpcMethodMetrics? _method;
     private readonly long _start;
@@ -31,21 +28,11 @@ internal readonly struct RpcMetering
         return new RpcMetering(metrics, method);
     }
 
-    public void End(HttpContext context)
+    public void End(StatusCode code)
     {
         if (_method is not null)
         {
-            _metrics.CountEnd(_method, StatusOf(context), _start);
+            _metrics.CountEnd(_method, code, _start);
         }
-    }
-
-    private static StatusCode StatusOf(HttpContext context)
-    {
-        var trailers = context.Features.Get<IHttpResponseTrailersFeature>()?.Trailers;
-        var status = trailers is not null && trailers.TryGetValue(StatusKey, out var last) ? last : context.Response.Headers[StatusKey];
-        return status is ["0"] ? StatusCode.OK
-            : int.TryParse(status.ToString(), out var code) ? (StatusCode)code
-            : context.RequestAborted.IsCancellationRequested ? StatusCode.Cancelled
-            : StatusCode.Unknown;
     }
 }

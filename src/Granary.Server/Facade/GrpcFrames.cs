@@ -1,0 +1,58 @@
+using System.Buffers;
+using System.Buffers.Binary;
+using Google.Protobuf;
+
+namespace Granary.Server.Facade;
+
+/// <summary>Messages as gRPC has them in a body: a byte that tells of compression, the length, the message.</summary>
+internal static class GrpcFrames
+{
+    public const int HeaderBytes = 5;
+
+    // Up to this a message is written in one piece. Kestrel takes a lock for each piece, and has blocks of 4 KiB.
+    private const int MaxPieceBytes = 1 << 10;
+
+    /// <summary>Writes a message, not compressed.</summary>
+    public static void Write(IBufferWriter<byte> target, IMessage message)
+    {
+        var size = message.CalculateSize();
+        var isSmall = size <= MaxPieceBytes;
+        var piece = target.GetSpan(HeaderBytes + (isSmall ? size : 0));
+        piece[0] = 0;
+        BinaryPrimitives.WriteInt32BigEndian(piece[1..], size);
+        if (isSmall)
+        {
+            message.WriteTo(piece.Slice(HeaderBytes, size));
+            target.Advance(HeaderBytes + size);
+        }
+        else
+        {
+            target.Advance(HeaderBytes);
+            message.WriteTo(target);
+        }
+    }
+
+    /// <summary>Reads what stands before the first message of a buffer; false if that is not there yet.</summary>
+    public static bool TryReadHeader(in ReadOnlySequence<byte> buffer, out bool isCompressed, out long size)
+    {
+        var reader = new SequenceReader<byte>(buffer);
+        var length = 0;
+        var isThere = reader.TryRead(out var flag) && reader.TryReadBigEndian(out length);
+        (isCompressed, size) = (flag != 0, (uint)length);
+        return isThere;
+    }
+
+    /// <summary>Takes the first message out of a buffer, if it is there as a whole. It must not be compressed.</summary>
+    /// <exception cref="InvalidProtocolBufferException">It is no such message.</exception>
+    public static IMessage? Read(ref ReadOnlySequence<byte> buffer, MessageParser parser)
+    {
+        if (!TryReadHeader(buffer, out _, out var size) || buffer.Length < HeaderBytes + size)
+        {
+            return null;
+        }
+
+        var message = parser.ParseFrom(buffer.Slice(HeaderBytes, size));
+        buffer = buffer.Slice(HeaderBytes + size);
+        return message;
+    }
+}

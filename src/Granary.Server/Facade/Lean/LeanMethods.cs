@@ -1,0 +1,21 @@
+using Granary.Protos;
+using Granary.Server.Configuration;
+
+namespace Granary.Server.Facade.Lean;
+
+/// <summary>Knows which methods have a lean way: those that clients call most.</summary>
+internal sealed class LeanMethods(KvService kv, CallErrors errors, ServerOptions options)
+{
+    /// <summary>What serves a method.</summary>
+    /// <param name="path">The method.</param>
+    /// <param name="library">Serves it by the gRPC library.</param>
+    public RequestDelegate InFrontOf(string path, RequestDelegate library) => path switch
+    {
+        // The audit log is an interceptor of the library.
+        _ when options.AuditLog is not null => library,
+        "/etcdserverpb.KV/Range" => new LeanMethod<RangeRequest, RangeResponse>(RangeRequest.Parser, kv.Range, errors, library).Serve,
+        "/etcdserverpb.KV/Put" => new LeanMethod<PutRequest, PutResponse>(PutRequest.Parser, kv.Put, errors, library).Serve,
+        "/etcdserverpb.KV/Txn" => new LeanMethod<TxnRequest, TxnResponse>(TxnRequest.Parser, kv.Txn, errors, library).Serve,
+        _ => library,
+    };
+}
