@@ -26,6 +26,9 @@ internal sealed class KeyRangeGrain : Grain, IKeyRangeGrain
     private const int RefusalsBeforeSingles = 3;
     private const int MaxRefusals = 100;
 
+    // The pairs of so many writes are on their way from memory while one is decided.
+    private const int PrefetchedWrites = 4;
+
     private static readonly TimeSpan LongestBatch = TimeSpan.FromMinutes(10);
 
     // While a silo stops its grains may have something to write still.
@@ -241,9 +244,14 @@ internal sealed class KeyRangeGrain : Grain, IKeyRangeGrain
             List<ActivityContext>? sampled = null;
             List<PendingWrite>? large = null;
             var most = refusals < RefusalsBeforeSingles ? Math.Min(batch.Count, maxWrites) : 1;
-            var count = 0;
+            var (count, prefetched) = (0, 0);
             while (count < most && evaluation.ChangeCount < _options.MaxBatchChanges && evaluation.SupersededBytes < _options.MaxBatchBytes)
             {
+                for (; prefetched < Math.Min(count + PrefetchedWrites, most); prefetched++)
+                {
+                    ReplacedPairs.Prefetch(view, batch[prefetched].Request);
+                }
+
                 var write = batch[count++];
                 if (!write.TryDecide(evaluation))
                 {

@@ -14,8 +14,6 @@ namespace Granary.Grains.KeyRanges;
 /// </summary>
 internal sealed class OwnRangeWriter(IKeyRangeGrain grain, WriteQueue queue, Replica replica, ICommitLog log, ForwardedCalls forwarded) : IRangeWriter
 {
-    private const int MaxPrefetchedBytes = 32 << 10;
-
     private volatile Action? _wakeActivation;
 
     public WriteQueue Queue => queue;
@@ -55,7 +53,7 @@ internal sealed class OwnRangeWriter(IKeyRangeGrain grain, WriteQueue queue, Rep
         where T : class, IMessage
     {
         await log.Admit(request, cancellationToken);
-        Prefetch(request);
+        ReplacedPairs.Preload(replica, request);
         forwarded.MakeOnce();
         using var write = new PendingWrite(request, caller, sizeBytes, GrainTrace.Caller(), cancellationToken, share);
         if (queue.Enqueue(write))
@@ -77,36 +75,6 @@ internal sealed class OwnRangeWriter(IKeyRangeGrain grain, WriteQueue queue, Rep
         finally
         {
             KeyRangeMetrics.ActiveCalls.Add(-1);
-        }
-    }
-
-    /// <summary>Looks up the pairs that a write replaces, on the caller's thread: the range's grain, which needs them for one write after the other, then finds them at hand.</summary>
-    private void Prefetch(IMessage request)
-    {
-        if (request is PutRequest put)
-        {
-            using var view = replica.View();
-            Prefetch(view, put);
-        }
-        else if (request is TxnRequest txn)
-        {
-            using var view = replica.View();
-            foreach (var op in txn.Success)
-            {
-                if (op.RequestPut is { } one)
-                {
-                    Prefetch(view, one);
-                }
-            }
-        }
-    }
-
-    private static void Prefetch(ReplicaView view, PutRequest request)
-    {
-        // The pair is mostly as large as the one that replaces it, and the store keeps no large ones at hand.
-        if (request.Value.Length <= MaxPrefetchedBytes)
-        {
-            view.Prefetch(request.Key);
         }
     }
 

@@ -1,3 +1,4 @@
+using System.IO.Hashing;
 using Google.Protobuf;
 
 namespace Granary.Mvcc.Keys;
@@ -7,6 +8,8 @@ public sealed class KeyComparer : IComparer<ByteString>, IEqualityComparer<ByteS
 {
     public static readonly KeyComparer Instance = new();
 
+    private static readonly long Seed = Random.Shared.NextInt64();
+
     public int Compare(ByteString? x, ByteString? y) => KeyRange.Compare(x!, y!);
 
     public bool Equals(ByteString? x, ByteString? y) => x!.Span.SequenceEqual(y!.Span);
@@ -14,10 +17,5 @@ public sealed class KeyComparer : IComparer<ByteString>, IEqualityComparer<ByteS
     public int GetHashCode(ByteString obj) => HashOf(obj.Span);
 
     /// <summary>The hash of a key, with a seed of this process.</summary>
-    public static int HashOf(ReadOnlySpan<byte> key)
-    {
-        var hash = new HashCode();
-        hash.AddBytes(key);
-        return hash.ToHashCode();
-    }
+    public static int HashOf(ReadOnlySpan<byte> key) => (int)XxHash3.HashToUInt64(key, Seed);
 }

@@ -255,7 +255,10 @@ public sealed class ReplicaView : IKeyspaceView, IDisposable
         return message;
     }
 
-    /// <summary>Looks up the newest pair of a key for somebody who is about to: the store then has it at hand.</summary>
+    /// <summary>Brings the newest pair of a key into memory, for somebody who will read it. That may wait for the disk.</summary>
+    public void Preload(ByteString key) => _snapshot.Preload(Family.Latest, key.Span);
+
+    /// <summary>Has the processor fetch the newest pair of a key, which will be read within microseconds. That waits for nothing.</summary>
     public void Prefetch(ByteString key) => _snapshot.Prefetch(Family.Latest, key.Span);
 
     /// <summary>The newest pair of a key that the store shows, also one that is deleted and has not left yet.</summary>

@@ -60,7 +60,12 @@ public interface IStoreSnapshot : IDisposable
     T? Read<TState, T>(Family family, ReadOnlySpan<byte> key, TState state, ValueReader<TState, T> reader)
         where T : class?;
 
-    /// <summary>Tells that a key is about to be read, so that the store has it at hand then.</summary>
+    /// <summary>Brings a key that will be read into memory, if it is not likely to be there. That may wait for the disk.</summary>
+    void Preload(Family family, ReadOnlySpan<byte> key)
+    {
+    }
+
+    /// <summary>Has the processor fetch from memory a key that will be read within microseconds. That waits for nothing.</summary>
     void Prefetch(Family family, ReadOnlySpan<byte> key)
     {
     }

@@ -10,6 +10,9 @@ namespace Granary.Storage.Stores.Lagging;
 internal sealed class OverlaySnapshot(Shared<IStoreSnapshot> below, Shared<ChangeTable> table, int count, Action<int>? onSort = null)
     : IStoreSnapshot, IOrderedChanges
 {
+    // In changes: about as long as memory takes to answer.
+    private const int PrefetchedAhead = 8;
+
     // By family. Most states are never scanned.
     private int[]?[]? _sorted;
     private bool _disposed;
@@ -24,13 +27,9 @@ internal sealed class OverlaySnapshot(Shared<IStoreSnapshot> below, Shared<Chang
             : reader(changes.ValueOf(number), state);
     }
 
-    public void Prefetch(Family family, ReadOnlySpan<byte> key)
-    {
-        if (table.Value.Find(family, key, count) == ChangeTable.None)
-        {
-            below.Value.Prefetch(family, key);
-        }
-    }
+    public void Preload(Family family, ReadOnlySpan<byte> key) => below.Value.Preload(family, key);
+
+    public void Prefetch(Family family, ReadOnlySpan<byte> key) => below.Value.Prefetch(family, key);
 
     public IStoreCursor Scan(Family family, ReadOnlySpan<byte> start, byte[]? end) => Over(below.Value.Scan(family, start, end), family, start, end);
 
@@ -40,13 +39,20 @@ internal sealed class OverlaySnapshot(Shared<IStoreSnapshot> below, Shared<Chang
     public IReadOnlyList<StorePiece> Pieces(Family family) => below.Value.Pieces(family);
 
     /// <summary>Adds to a batch what makes this state of the one below: the last change of each key, in the order of the keys.</summary>
-    public void AddTo(IStoreBatch batch)
+    public void AddTo(RocksWriter batch)
     {
         var changes = table.Value;
         foreach (var family in Families.All)
         {
-            foreach (var number in Sorted(family))
+            var sorted = Sorted(family);
+            for (var i = 0; i < sorted.Length; i++)
             {
+                if (i + PrefetchedAhead < sorted.Length)
+                {
+                    batch.Prefetch(family, changes.KeyOf(sorted[i + PrefetchedAhead]));
+                }
+
+                var number = sorted[i];
                 if (changes.IsDeletion(number))
                 {
                     batch.Delete(family, changes.KeyOf(number));

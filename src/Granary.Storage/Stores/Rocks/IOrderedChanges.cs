@@ -7,5 +7,5 @@ namespace Granary.Storage.Stores.Rocks;
 internal interface IOrderedChanges
 {
     /// <summary>Adds them to a batch. They stay, so that a write that has failed can be tried again.</summary>
-    void AddTo(IStoreBatch batch);
+    void AddTo(RocksWriter batch);
 }

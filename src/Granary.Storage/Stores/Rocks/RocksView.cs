@@ -12,7 +12,7 @@ internal sealed unsafe class RocksView(RocksStore store, nint snapshot, long upT
     public T? Read<TState, T>(Family family, ReadOnlySpan<byte> key, TState state, ValueReader<TState, T> reader)
         where T : class?
     {
-        var cache = family == RocksStore.CachedFamily ? store.Cache : null;
+        var cache = CacheOf(family);
         if (cache is not null && cache.TryRead(key, upTo, state, reader, out var cached))
         {
             return cached;
@@ -46,13 +46,15 @@ internal sealed unsafe class RocksView(RocksStore store, nint snapshot, long upT
         }
     }
 
-    public void Prefetch(Family family, ReadOnlySpan<byte> key)
+    public void Preload(Family family, ReadOnlySpan<byte> key)
     {
-        if (family != RocksStore.CachedFamily || store.Cache?.TryPrefetch(key) is not true)
+        if (CacheOf(family)?.IsLikelyHere(key) is not true)
         {
             Read(family, key, 0, static (_, _) => string.Empty);
         }
     }
+
+    public void Prefetch(Family family, ReadOnlySpan<byte> key) => CacheOf(family)?.Prefetch(key);
 
     public IStoreCursor Scan(Family family, ReadOnlySpan<byte> start, byte[]? end)
     {
@@ -78,4 +80,6 @@ internal sealed unsafe class RocksView(RocksStore store, nint snapshot, long upT
             store.Leave();
         }
     }
+
+    private ValueCache? CacheOf(Family family) => family == RocksStore.CachedFamily ? store.Cache : null;
 }

@@ -4,7 +4,7 @@ namespace Granary.Storage.Stores.Rocks;
 /// <param name="database">The native database.</param>
 /// <param name="families">The native handles of its families, by their number.</param>
 /// <param name="cache">Of <see cref="RocksStore.CachedFamily"/>, or null.</param>
-internal sealed unsafe class RocksWriter(nint database, nint[] families, ValueCache? cache) : IStoreBatch
+internal sealed unsafe class RocksWriter(nint database, nint[] families, ValueCache? cache) : IDisposable
 {
     // The native batch keeps the memory that it has once had, so one that was larger is replaced.
     private const nuint BytesKept = 8 << 20;
@@ -42,7 +42,11 @@ internal sealed unsafe class RocksWriter(nint database, nint[] families, ValueCa
         }
     }
 
-    void IStoreBatch.Put(Family family, ReadOnlySpan<byte> key, ReadOnlySpan<byte> value)
+    /// <summary>Tells that a key is among the next ones to be added.</summary>
+    public void Prefetch(Family family, ReadOnlySpan<byte> key) => CacheOf(family)?.Prefetch(key);
+
+    /// <summary>Adds to the write that is under way, as the next two do.</summary>
+    public void Put(Family family, ReadOnlySpan<byte> key, ReadOnlySpan<byte> value)
     {
         CacheOf(family)?.Put(key, value, NextWrite);
         fixed (byte* k = key, v = value)
@@ -51,7 +55,7 @@ internal sealed unsafe class RocksWriter(nint database, nint[] families, ValueCa
         }
     }
 
-    void IStoreBatch.Delete(Family family, ReadOnlySpan<byte> key)
+    public void Delete(Family family, ReadOnlySpan<byte> key)
     {
         CacheOf(family)?.Delete(key, NextWrite);
         fixed (byte* k = key)
@@ -60,7 +64,7 @@ internal sealed unsafe class RocksWriter(nint database, nint[] families, ValueCa
         }
     }
 
-    void IStoreBatch.DeleteRange(Family family, ReadOnlySpan<byte> start, ReadOnlySpan<byte> end)
+    public void DeleteRange(Family family, ReadOnlySpan<byte> start, ReadOnlySpan<byte> end)
     {
         CacheOf(family)?.Clear(NextWrite);
         fixed (byte* s = start, e = end)

@@ -45,11 +45,18 @@ internal sealed unsafe class ValueCache : IDisposable
         return false;
     }
 
-    /// <summary>Has the processor fetch the value of a key from memory, without a wait for that. False if the key may not be here.</summary>
-    public bool TryPrefetch(ReadOnlySpan<byte> key)
+    /// <summary>Guesses whether a key is here, without a lock.</summary>
+    public bool IsLikelyHere(ReadOnlySpan<byte> key)
     {
         var hash = KeyComparer.HashOf(key);
-        return PartOf(hash).Ring.TryPrefetch(hash);
+        return PartOf(hash).Ring.IsLikelyHere(hash);
+    }
+
+    /// <summary>Has the processor fetch the value of a key from memory, without a wait for that.</summary>
+    public void Prefetch(ReadOnlySpan<byte> key)
+    {
+        var hash = KeyComparer.HashOf(key);
+        PartOf(hash).Ring.Prefetch(hash);
     }
 
     /// <summary>Takes what a snapshot that goes up to the write <paramref name="upTo"/> has found in the database, unless it may have changed since.</summary>

@@ -5,7 +5,7 @@ namespace Granary.Storage.Stores.Rocks;
 /// <summary>Values by key in a piece of native memory that never grows: what came first makes room for what comes. For one thread at a time.</summary>
 internal sealed unsafe class ValueRing
 {
-    private const int BytesPerBucket = 256;
+    private const int BytesPerBucket = 128;
     private const int Alignment = 32;
 
     // A value comes back a little longer or shorter, and is to find its place again: most keys have beside their pair where those before it are.
@@ -57,24 +57,17 @@ internal sealed unsafe class ValueRing
         return true;
     }
 
-    /// <summary>
-    /// Has the processor fetch the first entry of a bucket; false if keys have been missing lately. Any thread may call it at any time: it reads no entry, and
-    /// nothing rests on what it says.
-    /// </summary>
-    public bool TryPrefetch(int hash)
-    {
-        if (_found < FoundToTrust)
-        {
-            return false;
-        }
+    /// <summary>Whether a bucket has an entry, and no key has been missing lately. Any thread may ask at any time: nothing rests on the answer.</summary>
+    public bool IsLikelyHere(int hash) => _found == FoundToTrust && BucketOf(hash) != 0;
 
+    /// <summary>Has the processor fetch the first entry of a bucket. Any thread may call it at any time: it reads no entry.</summary>
+    public void Prefetch(int hash)
+    {
         var entry = (byte*)At(BucketOf(hash));
         for (var offset = 0; Sse.IsSupported && entry is not null && offset < PrefetchedBytes; offset += LineBytes)
         {
             Sse.Prefetch1(entry + offset);
         }
-
-        return entry is not null;
     }
 
     /// <summary>Takes a value in the place of the one that the key had. One that is large for this memory is not kept.</summary>
