@@ -64,7 +64,7 @@ public sealed class AccessTests(Browser browser) : ConsoleTest(browser)
     public async Task Whose_token_is_not_good_any_more_signs_in_again()
     {
         var page = await SignedInBeforeARestart();
-        await Button(page, "Refresh").ClickAsync();
+        await Refresh(page);
         await SignIn(page, "root", "roots");
         await Assertions.Expect(page.GetByText("signed in as root", new PageGetByTextOptions { Exact = true })).ToBeVisibleAsync();
     }
@@ -91,9 +91,9 @@ public sealed class AccessTests(Browser browser) : ConsoleTest(browser)
             await signedIn.Task;
             await route.FulfillAsync(new RouteFulfillOptions { Response = refusal });
         });
-        await Button(page, "Refresh").ClickAsync();
+        await Refresh(page);
         await held.Task.WaitAsync(Generous, Stop);
-        await Button(page, "Refresh").ClickAsync();
+        await Refresh(page);
         await SignIn(page, "root", "roots");
         await Assertions.Expect(Dialog(page)).ToHaveCountAsync(0);
 
@@ -101,6 +101,9 @@ public sealed class AccessTests(Browser browser) : ConsoleTest(browser)
         await page.RunAndWaitForResponseAsync(() => Button(page, "Refresh").ClickAsync(), static answer => answer.Url.Contains("/console/children", StringComparison.Ordinal) && answer.Ok);
         await Assertions.Expect(page.GetByText("signed in as root", new PageGetByTextOptions { Exact = true })).ToBeVisibleAsync();
     }
+
+    // Not by the mouse. A page that has missed the server asks again by itself, and its dialog may cover the button already.
+    private static Task Refresh(IPage page) => Button(page, "Refresh").DispatchEventAsync("click");
 
     /// <summary>A page of root, whose token the server does not know any more.</summary>
     private async Task<IPage> SignedInBeforeARestart()

@@ -323,7 +323,10 @@ public sealed class PostgresTroubleTests : PostgresTest
             }
         }
 
-        Assert.Contains("the database has lost records", follower.Log, StringComparison.Ordinal);
+        // The other process has declared it dead while it stood still, and it may learn of that first. Its next start tells of the records in any case.
+        await follower.Ended("the database has lost its records", Stop);
+        Assert.Matches("the database has lost records|I have been told I am dead", follower.Log);
+        Assert.Contains("the database has lost records", (await follower.StartExpectingRefusal(Stop)).Said, StringComparison.Ordinal);
     }
 
     [Fact]
