@@ -17,8 +17,6 @@ namespace Granary.Server.Gateway;
 /// <param name="options">Bounds.</param>
 internal sealed class GatewayCall(HttpContext outer, GatewayMethod method, RequestDelegate grpc, ServerOptions options)
 {
-    private const string GrpcContentType = "application/grpc";
-
     // What goes out at once: the server copies it, and keeps the room for that.
     private const int SentBytes = 64 << 10;
 
@@ -227,7 +225,7 @@ internal sealed class GatewayCall(HttpContext outer, GatewayMethod method, Reque
     private void PrepareAnswer()
     {
         outer.Response.ContentType = GatewayErrors.JsonType;
-        outer.Response.Headers["Grpc-Metadata-Content-Type"] = GrpcContentType;
+        outer.Response.Headers["Grpc-Metadata-Content-Type"] = CallStatus.ContentType;
     }
 
     // What cannot be read is refused before there is a stream, unless the requests are one.

@@ -60,7 +60,7 @@ internal sealed class InnerRequest : IRequestBodyPipeFeature, IHttpRequestLifeti
 
     private static HeaderDictionary Headers(IHeaderDictionary outer)
     {
-        var headers = new HeaderDictionary { ["content-type"] = "application/grpc", ["te"] = "trailers" };
+        var headers = new HeaderDictionary { ["content-type"] = CallStatus.ContentType, ["te"] = "trailers" };
         foreach (var (name, value) in outer)
         {
             if (name.StartsWith(MetadataPrefix, StringComparison.OrdinalIgnoreCase) && name.Length > MetadataPrefix.Length)

@@ -15,8 +15,6 @@ namespace Granary.Server.Http;
 /// <summary>Sends each request to what serves it: gRPC to the services, everything else by its path; and lets a listener serve no more than it should.</summary>
 internal sealed partial class HttpFront
 {
-    private const string GrpcContentType = "application/grpc";
-
     private readonly RequestDelegate _grpc;
     private readonly RequestDelegate _metrics;
     private readonly ILogger _logger;
@@ -86,7 +84,7 @@ internal sealed partial class HttpFront
     private Task Send(HttpContext context)
     {
         var purpose = context.Features.Get<ListenerFeature>()?.Purpose ?? ListenerPurpose.All;
-        var isGrpc = context.Request.ContentType?.StartsWith(GrpcContentType, StringComparison.OrdinalIgnoreCase) is true;
+        var isGrpc = context.Request.ContentType?.StartsWith(CallStatus.ContentType, StringComparison.OrdinalIgnoreCase) is true;
         // A browser can send gRPC as well, though it cannot read the answer.
         return isGrpc && purpose.HasFlag(ListenerPurpose.Grpc) && !_access.IsOfStrangePage(context.Request) ? _grpc(context) : ServeHttp(context, purpose);
     }
