@@ -1,6 +1,7 @@
 using System.CommandLine;
 using System.Text.Json;
 using Granary.Benchmarks.Load;
+using Granary.Benchmarks.Training;
 
 namespace Granary.Benchmarks;
 
@@ -33,6 +34,7 @@ internal static class BenchCommand
         CompareCommand.CreateInCluster(),
         CompareCommand.CreateOrleans(),
         MicroCommand.Create(),
+        TrainCommand.Create(),
     };
 
     private static Command CreateLoad()

@@ -1,0 +1,43 @@
+using System.CommandLine;
+using Granary.Testing;
+
+namespace Granary.Benchmarks.Training;
+
+/// <summary>The <c>train</c> command: writes the profile by which the native server is compiled.</summary>
+internal static class TrainCommand
+{
+    // A method with fewer counts ran only at the start, or on a timer. It gets no profile, and is compiled as usual.
+    private const int LeastHeat = 500;
+
+    public static Command Create()
+    {
+        var command = new Command("train", "Load the solution's build of the server, and write what it does most into the native server's Profile.mibc.");
+        command.SetAction(async (_, cancellationToken) =>
+        {
+            var path = Path.Combine(Repository.Root, "src", "Granary.Server", "Native", "Profile.mibc");
+            var file = new MibcFile(new ProgramTypes(Assemblies()));
+            var busiest = Busiest(await TrainingRun.Run(cancellationToken)).ToList();
+            var added = busiest.Count(file.TryAdd);
+            if (added <= busiest.Count / 2)
+            {
+                throw new InvalidOperationException($"Only {added} of {busiest.Count} busy methods were found. Does this runtime name them differently?");
+            }
+
+            file.Save(path);
+            Console.WriteLine($"{added} of {busiest.Count} busy methods are in {path}.");
+        });
+        return command;
+    }
+
+    // The instances of a generic method have one name. The counts of the busiest go to the instance for classes.
+    private static IEnumerable<MethodProfile> Busiest(List<MethodProfile> profiles) => profiles
+        .Where(static profile => profile.Heat >= LeastHeat || profile.IsBusyWithoutBranches)
+        .OrderBy(static profile => profile.Name, StringComparer.Ordinal)
+        .ThenByDescending(static profile => profile.Heat)
+        .DistinctBy(static profile => (profile.Name, profile.CodeBytes));
+
+    // Those of the server, of .NET and of ASP.NET.
+    private static IEnumerable<string> Assemblies() =>
+        ((string[])[GranaryProgram.OnRuntime, typeof(object).Assembly.Location, typeof(Microsoft.AspNetCore.Http.HttpContext).Assembly.Location])
+        .SelectMany(static file => Directory.GetFiles(Path.GetDirectoryName(file)!, "*.dll").Order(StringComparer.Ordinal));
+}
