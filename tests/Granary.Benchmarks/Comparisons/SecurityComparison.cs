@@ -46,27 +46,16 @@ internal sealed class SecurityComparison(CompareOptions options, Report report)
 
     private async Task Securing(ComparisonTable table, CancellationToken cancellationToken)
     {
-        var directory = Directory.CreateTempSubdirectory("granary-bench-tls-");
-        try
+        foreach (var product in (Product[])[Product.Etcd, Product.Granary])
         {
-            var authority = new Authority(directory.FullName, "authority");
-            var (certificate, key) = authority.Issue("server");
-            foreach (var product in (Product[])[Product.Etcd, Product.Granary])
-            {
-                var (plain, secure) = ($"http://127.0.0.1:{LoopbackPorts.Take()}", $"https://127.0.0.1:{LoopbackPorts.Take()}");
-                await using var server = await Server.Start(
-                    product, cancellationToken, "--listen-client-urls", $"{plain},{secure}", "--advertise-client-urls", plain, "--cert-file", certificate, "--key-file", key);
-                await Fill.Run(new Uri(plain), _keys, cancellationToken);
-                await InTurn(
-                    table, $"{product}, ", server,
-                    () => Task.FromResult((plain, (Credentials?)null)),
-                    () => Task.FromResult((secure, (Credentials?)new Credentials(authority.CertificateFile))),
-                    cancellationToken);
-            }
-        }
-        finally
-        {
-            directory.Delete(recursive: true);
+            using var ports = new TwoPorts();
+            await using var server = await Server.Start(product, cancellationToken, ports.Flags);
+            await Fill.Run(new Uri(ports.Plain), _keys, cancellationToken);
+            await InTurn(
+                table, $"{product}, ", server,
+                () => Task.FromResult((ports.Plain, (Credentials?)null)),
+                () => Task.FromResult((ports.Secure, (Credentials?)ports.Trust)),
+                cancellationToken);
         }
     }
 

@@ -30,12 +30,16 @@ internal sealed class ProgramTypes
     public static string NameOf(MetadataReader assembly, TypeDefinitionHandle handle)
     {
         var type = assembly.GetTypeDefinition(handle);
-        return type.IsNested ? $"{NameOf(assembly, type.GetDeclaringType())}+{assembly.GetString(type.Name)}"
-            : $"{assembly.GetString(type.Namespace)}.{assembly.GetString(type.Name)}".TrimStart('.');
+        return type.IsNested ? $"{NameOf(assembly, type.GetDeclaringType())}+{assembly.GetString(type.Name)}" : NameOf(assembly, type.Namespace, type.Name);
     }
 
+    /// <summary>Of a type that is not nested.</summary>
+    public static string NameOf(MetadataReader assembly, StringHandle space, StringHandle name) => $"{assembly.GetString(space)}.{assembly.GetString(name)}".TrimStart('.');
+
+    public static string NameOf(MetadataReader assembly) => assembly.GetString(assembly.GetAssemblyDefinition().Name);
+
     /// <summary>The name of an assembly that defines a type, or null.</summary>
-    public string? AssemblyOf(string type) => _types[type].Select(static found => found.Assembly.GetString(found.Assembly.GetAssemblyDefinition().Name)).FirstOrDefault();
+    public string? AssemblyOf(string type) => _types[type].Select(static found => NameOf(found.Assembly)).FirstOrDefault();
 
     /// <summary>The method of a profile, in each assembly that has it. Overloads of the same size cannot be told apart, and are left out.</summary>
     public IEnumerable<(TypeName Owner, MetadataReader Assembly, MethodDefinition Method)> Find(MethodProfile profile)

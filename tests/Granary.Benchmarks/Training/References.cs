@@ -37,7 +37,7 @@ internal sealed class References(MetadataBuilder metadata, ProgramTypes program)
     /// <summary>A method; nil if its type is not found. Of a generic one it is the code that all classes share.</summary>
     public EntityHandle Method(TypeName owner, MetadataReader assembly, MethodDefinition method)
     {
-        if (Type(owner, NameOf(assembly)) is not { IsNil: false } type)
+        if (Type(owner, ProgramTypes.NameOf(assembly)) is not { IsNil: false } type)
         {
             return default;
         }
@@ -61,8 +61,6 @@ internal sealed class References(MetadataBuilder metadata, ProgramTypes program)
 
         return metadata.AddMethodSpecification(reference, metadata.GetOrAddBlob(instantiation));
     }
-
-    private static string NameOf(MetadataReader assembly) => assembly.GetString(assembly.GetAssemblyDefinition().Name);
 
     private static int CopyNumber(ref BlobReader from, BlobBuilder to)
     {
@@ -173,7 +171,7 @@ internal sealed class References(MetadataBuilder metadata, ProgramTypes program)
     {
         var handle = from.ReadTypeHandle();
         var (home, name) = handle.Kind == HandleKind.TypeDefinition
-            ? (NameOf(assembly), ProgramTypes.NameOf(assembly, (TypeDefinitionHandle)handle))
+            ? (ProgramTypes.NameOf(assembly), ProgramTypes.NameOf(assembly, (TypeDefinitionHandle)handle))
             : Resolve((TypeReferenceHandle)handle);
         to.WriteCompressedInteger(CodedIndex.TypeDefOrRefOrSpec(Named(home, name)));
 
@@ -187,7 +185,7 @@ internal sealed class References(MetadataBuilder metadata, ProgramTypes program)
             }
 
             return (assembly.GetString(assembly.GetAssemblyReference((AssemblyReferenceHandle)type.ResolutionScope).Name),
-                $"{assembly.GetString(type.Namespace)}.{assembly.GetString(type.Name)}".TrimStart('.'));
+                ProgramTypes.NameOf(assembly, type.Namespace, type.Name));
         }
     }
 }

@@ -19,38 +19,27 @@ internal static class TrainingRun
     private static readonly KeySpace Keys = new(20_000, 16, 256, seed: 1);
 
     // No code that was compiled before, and no method leaves its first form, which is the one that counts.
-    private static readonly string[] Counting =
-        ["ReadyToRun=0", "TieredPGO=1", "TieredPGO_InstrumentOnlyHotCode=0", "TC_CallCounting=0", "TC_OnStackReplacement=0", "WritePGOData=1"];
+    private static readonly (string Name, string Value)[] Counting =
+        [("ReadyToRun", "0"), ("TieredPGO", "1"), ("TieredPGO_InstrumentOnlyHotCode", "0"), ("TC_CallCounting", "0"), ("TC_OnStackReplacement", "0"), ("WritePGOData", "1")];
 
     /// <summary>Returns what was counted, when the server has ended.</summary>
     /// <exception cref="InvalidOperationException">A call has failed: the profile would be of errors.</exception>
     public static async Task<List<MethodProfile>> Run(CancellationToken cancellationToken)
     {
-        var directory = Directory.CreateTempSubdirectory("granary-bench-train-");
-        try
+        using var ports = new TwoPorts();
+        await using var server = Server.NotStarted(Product.Granary, ports.Flags);
+        var counts = Path.Combine(server.Home, "counts");
+        server.IsOnRuntime = true;
+        server.Variables["DOTNET_PGODataPath"] = counts;
+        foreach (var (name, value) in Counting)
         {
-            var authority = new Authority(directory.FullName, "authority");
-            var (certificate, key) = authority.Issue("server");
-            var (plain, secure) = ($"http://127.0.0.1:{LoopbackPorts.Take()}", $"https://127.0.0.1:{LoopbackPorts.Take()}");
-            await using var server = Server.NotStarted(
-                Product.Granary, "--listen-client-urls", $"{plain},{secure}", "--advertise-client-urls", plain, "--cert-file", certificate, "--key-file", key);
-            var counts = Path.Combine(directory.FullName, "counts");
-            server.IsOnRuntime = true;
-            server.Variables["DOTNET_PGODataPath"] = counts;
-            foreach (var setting in Counting.Select(static setting => setting.Split('=')))
-            {
-                server.Variables[$"DOTNET_{setting[0]}"] = setting[1];
-            }
+            server.Variables[$"DOTNET_{name}"] = value;
+        }
 
-            await server.StartAgain(cancellationToken);
-            await Load(new Uri(plain), new Uri(secure), new Credentials(authority.CertificateFile), cancellationToken);
-            await server.Stop(cancellationToken);
-            return MethodProfile.Read(await File.ReadAllTextAsync(counts, cancellationToken));
-        }
-        finally
-        {
-            directory.Delete(recursive: true);
-        }
+        await server.StartAgain(cancellationToken);
+        await Load(new Uri(ports.Plain), new Uri(ports.Secure), ports.Trust, cancellationToken);
+        await server.Stop(cancellationToken);
+        return MethodProfile.Read(await File.ReadAllTextAsync(counts, cancellationToken));
     }
 
     private static async Task Load(Uri plain, Uri secure, Credentials trust, CancellationToken cancellationToken)

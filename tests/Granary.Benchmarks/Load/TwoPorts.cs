@@ -1,0 +1,29 @@
+using Granary.Testing;
+
+namespace Granary.Benchmarks.Load;
+
+/// <summary>A plain port and one with TLS, for one server. Disposing removes the certificates.</summary>
+internal sealed class TwoPorts : IDisposable
+{
+    private readonly DirectoryInfo _directory = Directory.CreateTempSubdirectory("granary-bench-tls-");
+
+    public TwoPorts()
+    {
+        var authority = new Authority(_directory.FullName, "authority");
+        var (certificate, key) = authority.Issue("server");
+        Trust = new Credentials(authority.CertificateFile);
+        Flags = ["--listen-client-urls", $"{Plain},{Secure}", "--advertise-client-urls", Plain, "--cert-file", certificate, "--key-file", key];
+    }
+
+    public string Plain { get; } = $"http://127.0.0.1:{LoopbackPorts.Take()}";
+
+    public string Secure { get; } = $"https://127.0.0.1:{LoopbackPorts.Take()}";
+
+    /// <summary>What a client of <see cref="Secure"/> needs.</summary>
+    public Credentials Trust { get; }
+
+    /// <summary>They have etcd or Granary listen on both ports.</summary>
+    public string[] Flags { get; }
+
+    public void Dispose() => _directory.Delete(recursive: true);
+}
