@@ -16,7 +16,11 @@ public sealed record Commit(
     [property: Id(0)] long Revision,
     [property: Id(1)] IReadOnlyList<Event> Events,
     [property: Id(2)] string? TraceParent,
-    [property: Id(3)] IReadOnlyList<CommitRange>? Unlisted = null);
+    [property: Id(3)] IReadOnlyList<CommitRange>? Unlisted = null)
+{
+    /// <summary>False if the commit is too large to carry the previous key-values. A watch from <see cref="Revision"/> returns them.</summary>
+    public bool HasPrevious => Unlisted is null;
+}
 
 /// <summary>A range of keys as the stream carries it.</summary>
 /// <param name="Key">The first key.</param>
