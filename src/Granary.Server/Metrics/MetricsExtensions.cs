@@ -46,8 +46,7 @@ internal static class MetricsExtensions
             }
 
             metrics.AddView(static instrument =>
-                IsOfEachMessage(instrument.Name) ? MetricStreamConfiguration.Drop
-                : IsOurs(instrument) || instrument.Meter.Name == RpcMetrics.MeterName ? null
+                IsOurs(instrument) || instrument.Meter.Name == RpcMetrics.MeterName ? null
                 : new MetricStreamConfiguration { CardinalityLimit = MostSeriesOfOthers });
 
             metrics.AddPrometheusExporter(prometheus =>
@@ -100,10 +99,6 @@ internal static class MetricsExtensions
         };
         listener.Start();
     }
-
-    // Of libraries: what they count for each message costs more than it tells beside our own figures of calls.
-    private static bool IsOfEachMessage(string name) =>
-        name == "kestrel.queued_requests" || name.StartsWith("orleans-messaging-processing", StringComparison.Ordinal);
 
     private static bool IsOurs(Instrument instrument) => instrument.Name.StartsWith("granary.", StringComparison.Ordinal);
 
