@@ -9,6 +9,8 @@ namespace Granary.Server.Configuration;
 internal static class CommandLine
 {
     private const int UsageExitCode = 2;
+    private const string ServeCommand = "serve";
+    private const string VersionFlag = "--version";
 
     /// <summary>Whether arguments, as far as one sees without a look at each, have a server run.</summary>
     public static bool Serves(string[] args) => args is [] or ["serve", ..] or [['-', ..], ..];
@@ -18,8 +20,35 @@ internal static class CommandLine
     /// <returns>The exit code.</returns>
     public static async Task<int> Run(string[] args, Action<ISiloBuilder>? configureSilo = null)
     {
+        var parsed = Parse(args, configureSilo);
+        var version = parsed.RootCommandResult.Command.Options.OfType<Option<bool>>().Single(static option => option.Name == VersionFlag);
+        if (parsed.GetValue(version))
+        {
+            Console.WriteLine($"etcd Version: {ProductVersion.Etcd}");
+            Console.WriteLine($"Granary Version: {ProductVersion.Granary}");
+            Console.WriteLine($".NET Version: {Environment.Version}");
+            return 0;
+        }
+
+        if (parsed.Errors.Count > 0)
+        {
+            var standardError = parsed.CommandResult.Command is RootCommand or { Name: ServeCommand } ? StandardErrorOf(parsed) : new StandardError(LogFormat.Text);
+            standardError.Fail(parsed.Errors[0].Message);
+            standardError.Tell("usage: granary [COMMAND] [--FLAG=VALUE ...]; --help behind a command lists its flags");
+            return UsageExitCode;
+        }
+
+        // The library would listen for signals only when the command has come to its first wait.
+        using var termination = new Termination(2 * GranaryServer.ShutdownTimeout);
+        return await parsed.InvokeAsync(
+            new InvocationConfiguration { EnableDefaultExceptionHandler = false, ProcessTerminationTimeout = null }, termination.Requested);
+    }
+
+    /// <summary>Parses the arguments without running the command.</summary>
+    public static ParseResult Parse(string[] args, Action<ISiloBuilder>? configureSilo = null)
+    {
         var root = new RootCommand("Granary: a strongly consistent key-value store that speaks the etcd v3 API. Without a command it serves.");
-        var serve = new Command("serve", "Run a server (the default).");
+        var serve = new Command(ServeCommand, "Run a server (the default).");
         foreach (var command in (Command[])[root, serve])
         {
             AddServe(command, configureSilo);
@@ -36,30 +65,24 @@ internal static class CommandLine
             root.Options.Remove(option);
         }
 
-        var version = new Option<bool>("--version") { Description = "Print the versions: etcd's that clients are told, and Granary's." };
-        root.Options.Add(version);
+        root.Options.Add(new Option<bool>(VersionFlag) { Description = "Print the versions: etcd's that clients are told, and Granary's." });
+        return root.Parse([.. args.Select(DoubleDash)]);
+    }
 
-        var parsed = root.Parse([.. args.Select(DoubleDash)]);
-        if (parsed.GetValue(version))
+    /// <summary>Returns the server flags that a command line sets, by name without dashes, and the configuration file that it names.</summary>
+    public static (Dictionary<string, string> Flags, string? ConfigFile) ServerFlagsOf(ParseResult parsed)
+    {
+        var given = new Dictionary<string, string>();
+        foreach (var option in parsed.CommandResult.Command.Options.OfType<Option<string>>())
         {
-            Console.WriteLine($"etcd Version: {ProductVersion.Etcd}");
-            Console.WriteLine($"Granary Version: {ProductVersion.Granary}");
-            Console.WriteLine($".NET Version: {Environment.Version}");
-            return 0;
+            if (parsed.GetResult(option) is { Implicit: false } result)
+            {
+                given[option.Name["--".Length..]] = result.Tokens.Count > 0 ? result.Tokens[^1].Value : "true";
+            }
         }
 
-        if (parsed.Errors.Count > 0)
-        {
-            var standardError = parsed.CommandResult.Command == root || parsed.CommandResult.Command == serve ? StandardErrorOf(parsed) : new StandardError(LogFormat.Text);
-            standardError.Fail(parsed.Errors[0].Message);
-            standardError.Tell("usage: granary [COMMAND] [--FLAG=VALUE ...]; --help behind a command lists its flags");
-            return UsageExitCode;
-        }
-
-        // The library would listen for signals only when the command has come to its first wait.
-        using var termination = new Termination(2 * GranaryServer.ShutdownTimeout);
-        return await parsed.InvokeAsync(
-            new InvocationConfiguration { EnableDefaultExceptionHandler = false, ProcessTerminationTimeout = null }, termination.Requested);
+        given.Remove("config-file", out var configFile);
+        return (given, configFile);
     }
 
     private static void AddServe(Command command, Action<ISiloBuilder>? configureSilo)
@@ -70,34 +93,25 @@ internal static class CommandLine
             HelpName = "FILE",
         };
         command.Options.Add(configFile);
-        var options = new Dictionary<string, Option<string>>();
         foreach (var flag in Flags.Effective)
         {
-            options.Add(flag.Name, Add(command, flag.Name, $"{flag.Help} [environment: {flag.EnvironmentVariable}]", flag.IsSwitch,
-                hidden: flag.Name.StartsWith("experimental-", StringComparison.Ordinal)));
+            Add(command, flag.Name, $"{flag.Help} [environment: {flag.EnvironmentVariable}]", flag.IsSwitch,
+                hidden: flag.Name.StartsWith("experimental-", StringComparison.Ordinal));
         }
 
         foreach (var flag in EtcdFlags.All.Where(static flag => !flag.IsInFilesOnly))
         {
-            options.Add(flag.Name, Add(command, flag.Name, "Known for etcd's sake; sets nothing here.", flag.IsSwitch, hidden: true));
+            Add(command, flag.Name, "Known for etcd's sake; sets nothing here.", flag.IsSwitch, hidden: true);
         }
 
         command.SetAction((parsed, cancellationToken) =>
         {
-            var given = new Dictionary<string, string>();
-            foreach (var (name, option) in options)
-            {
-                if (parsed.GetResult(option) is { Implicit: false } result)
-                {
-                    given[name] = result.Tokens.Count > 0 ? result.Tokens[^1].Value : "true";
-                }
-            }
-
-            return Serve(given, parsed.GetValue(configFile), StandardErrorOf(parsed), configureSilo, cancellationToken);
+            var (flags, file) = ServerFlagsOf(parsed);
+            return Serve(flags, file, StandardErrorOf(parsed), configureSilo, cancellationToken);
         });
     }
 
-    private static Option<string> Add(Command command, string name, string help, bool isSwitch, bool hidden)
+    private static void Add(Command command, string name, string help, bool isSwitch, bool hidden)
     {
         var option = new Option<string>("--" + name)
         {
@@ -110,7 +124,6 @@ internal static class CommandLine
             CustomParser = static result => result.Tokens.Count > 0 ? result.Tokens[^1].Value : null,
         };
         command.Options.Add(option);
-        return option;
     }
 
     private static async Task<int> Serve(

@@ -1,0 +1,150 @@
+using System.Collections.Concurrent;
+using System.Diagnostics.Metrics;
+using System.Text.RegularExpressions;
+using Google.Protobuf;
+using Granary.Client;
+using Granary.Protos;
+using Granary.Testing;
+using Grpc.Core;
+using ServerProcess = Granary.Testing.Server;
+
+namespace Granary.Server.Tests.Releases;
+
+/// <summary>Every released metric is still exported, with its type and label names.</summary>
+[Collection(EmbeddedServerFixture.Collection)]
+public sealed partial class ReleasedMetricTests(EmbeddedServerFixture fixture)
+{
+    private static readonly TimeSpan Deadline = TimeSpan.FromSeconds(60);
+
+    private static readonly ReleasedMetric[] Released =
+        [.. ReleasedList.Rows("metrics.txt").Select(static row => new ReleasedMetric(row[0], row[1], row[2], row[3] == "-" ? [] : row[3].Split(',')))];
+
+    private static CancellationToken Stop => TestContext.Current.CancellationToken;
+
+    [Fact]
+    public async Task The_embedded_engine_exports_every_metric()
+    {
+        await RunWorkload(fixture.Server);
+        await AssertExported(fixture.Server);
+    }
+
+    [Fact]
+    public async Task The_PostgreSQL_engine_exports_every_metric()
+    {
+        await using var database = await PostgresServer.Start(Stop);
+
+        // The long election timeout keeps the leader lease valid on a busy machine.
+        await using var server = EmbeddedServerFixture.CreateServer("--engine=postgres", $"--postgres={database.ConnectionString()}", "--election-timeout=10000");
+        await server.StartAgain(Stop);
+        await RunWorkload(server);
+        await AssertExported(server);
+    }
+
+    [Fact]
+    public async Task The_client_publishes_every_instrument()
+    {
+        var published = new ConcurrentBag<string>();
+        using var listener = new MeterListener();
+        listener.InstrumentPublished = (instrument, _) =>
+            published.Add($"{instrument.Meter.Name} {instrument.Name} {instrument.GetType().Name.Split('`')[0]} {instrument.Unit}");
+        listener.Start();
+
+        await using var client = new GranaryClient(new GranaryClientOptions { Endpoints = { fixture.Server.Address } });
+        await client.PutAsync("client", "value", cancellationToken: Stop);
+        Assert.Empty(ReleasedList.Rows("client-metrics.txt").Select(static row => string.Join(' ', row)).Except(published));
+    }
+
+    /// <summary>Causes every event that Granary measures in a histogram or labelled series. Those are exported only after the first measurement.</summary>
+    private static async Task RunWorkload(ServerProcess server)
+    {
+        // A connection of its own, because Kestrel records a connection's duration when it closes.
+        using var channel = Channels.To(server.Address);
+        var options = new CallOptions(deadline: DateTime.UtcNow + Deadline, cancellationToken: Stop);
+        var (kv, leases, maintenance) = (new KV.KVClient(channel), new Protos.Lease.LeaseClient(channel), new Maintenance.MaintenanceClient(channel));
+        var key = ByteString.CopyFromUtf8("metrics");
+
+        using var watch = new Protos.Watch.WatchClient(channel).Watch(options);
+        await watch.RequestStream.WriteAsync(
+            new WatchRequest { CreateRequest = new WatchCreateRequest { Key = key, Filters = { WatchCreateRequest.Types.FilterType.Noput } } }, Stop);
+        Assert.True(await watch.ResponseStream.MoveNext(Stop));
+
+        var lease = await leases.LeaseGrantAsync(new LeaseGrantRequest { TTL = 600 }, options);
+        await kv.PutAsync(new PutRequest { Key = key, Lease = lease.ID }, options);
+        await kv.RangeAsync(new RangeRequest { Key = key }, options);
+
+        using var keepAlive = leases.LeaseKeepAlive(options);
+        await keepAlive.RequestStream.WriteAsync(new LeaseKeepAliveRequest { ID = lease.ID }, Stop);
+        Assert.True(await keepAlive.ResponseStream.MoveNext(Stop));
+        await leases.LeaseRevokeAsync(new LeaseRevokeRequest { ID = lease.ID }, options);
+        Assert.True(await watch.ResponseStream.MoveNext(Stop));
+
+        var put = await kv.PutAsync(new PutRequest { Key = key }, options);
+        await kv.CompactAsync(new CompactionRequest { Revision = put.Header.Revision, Physical = true }, options);
+        await maintenance.HashKVAsync(new HashKVRequest(), options);
+        await maintenance.DefragmentAsync(new DefragmentRequest(), options);
+        await PlainHttp.Get($"{server.Address}/readyz", Stop);
+
+        var expiring = await leases.LeaseGrantAsync(new LeaseGrantRequest { TTL = 1 }, options);
+        try
+        {
+            await kv.PutAsync(new PutRequest { Key = key, Lease = expiring.ID }, options);
+            Assert.True(await watch.ResponseStream.MoveNext(Stop));
+        }
+        catch (RpcException exception) when (exception.StatusCode == StatusCode.NotFound)
+        {
+            // On a busy machine the lease can expire before the put.
+        }
+    }
+
+    private static async Task AssertExported(ServerProcess server)
+    {
+        // Some measurements are recorded after the response, and the exporter caches its page.
+        List<ReleasedMetric> missing = [];
+        try
+        {
+            await Eventually.Holds("every released metric is exported", NoneIsMissing, TimeSpan.FromSeconds(30), Stop);
+        }
+        catch (TimeoutException)
+        {
+            Assert.Fail($"Missing, or exported with another type or without a label:\n{string.Join('\n', missing)}");
+        }
+
+        async Task<bool> NoneIsMissing()
+        {
+            var exported = Parse(await PlainHttp.Get($"{server.Address}/metrics", Stop));
+            missing = [.. Released.Where(metric => exported.TryGetValue(metric.Name, out var found)
+                ? found.Type != metric.Type || !found.Labels.IsSupersetOf(metric.Labels)
+                : metric.When == "always")];
+            return missing.Count == 0;
+        }
+    }
+
+    /// <summary>Returns the type of each metric in Prometheus' text format, and the label names of all its series.</summary>
+    private static Dictionary<string, (string Type, HashSet<string> Labels)> Parse(string page)
+    {
+        var metrics = new Dictionary<string, (string Type, HashSet<string> Labels)>();
+        HashSet<string> labels = [];
+        foreach (var line in page.Split('\n'))
+        {
+            if (!line.StartsWith('#'))
+            {
+                labels.UnionWith(Label().Matches(line).Select(static match => match.Groups["name"].Value));
+            }
+            else if (line.Split(' ') is ["#", "TYPE", var name, var type])
+            {
+                metrics.TryAdd(name, (type, []));
+                labels = metrics[name].Labels;
+            }
+        }
+
+        return metrics;
+    }
+
+    [GeneratedRegex("""[{,](?<name>\w+)="(?:[^"\\]|\\.)*["]""")]
+    private static partial Regex Label();
+
+    private sealed record ReleasedMetric(string When, string Name, string Type, string[] Labels)
+    {
+        public override string ToString() => $"{Name} {Type} {string.Join(',', Labels)}";
+    }
+}
