@@ -10,7 +10,6 @@ using Microsoft.Extensions.Time.Testing;
 namespace Granary.Server.Tests;
 
 /// <summary>When a server compacts by itself, and to where, on a clock that only the test moves.</summary>
-[Collection("one server at a time")]
 public sealed class AutoCompactionTests
 {
     private static readonly TimeSpan Generous = TimeSpan.FromSeconds(60);

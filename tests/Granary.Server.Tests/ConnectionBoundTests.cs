@@ -11,7 +11,6 @@ using Microsoft.Extensions.DependencyInjection;
 namespace Granary.Server.Tests;
 
 /// <summary>Too many connections: who says nothing gives way, who is known stays.</summary>
-[Collection("one server at a time")]
 public sealed class ConnectionBoundTests
 {
     private const int Most = 20;

@@ -8,7 +8,6 @@ using Grpc.Core;
 namespace Granary.Server.Tests;
 
 /// <summary>The context of a call, its deadline and its cancellation, reaches the grain and the scan; nothing of a call that is gone is left.</summary>
-[Collection("one server at a time")]
 public sealed class ContextTests
 {
     private static readonly TimeSpan Generous = TimeSpan.FromSeconds(60);
@@ -21,7 +20,7 @@ public sealed class ContextTests
     {
         await using var server = await InProcessServer.Start(Stop, options => options with { Engine = Engine.Embedded });
         await Fill(server, 1_000_000);
-        using var counters = new Counters();
+        using var counters = new Counters(server);
         var shortest = TimeSpan.MaxValue;
         for (var i = 0; i < 200 && shortest > TimeSpan.FromMilliseconds(100); i++)
         {
@@ -58,7 +57,7 @@ public sealed class ContextTests
     public async Task A_put_that_is_cancelled_while_queued_is_never_written()
     {
         await using var server = await InProcessServer.Start(Stop);
-        using var counters = new Counters();
+        using var counters = new Counters(server);
         var latch = server.Latches.Open(TimeSpan.FromMinutes(5));
         await server.Writer().Latch(latch, Stop);
 
@@ -89,7 +88,7 @@ public sealed class ContextTests
 
         var seed = Random.Shared.Next();
         TestContext.Current.TestOutputHelper!.WriteLine($"seed {seed}");
-        using var counters = new Counters();
+        using var counters = new Counters(server);
         await Parallel.ForEachAsync(
             Enumerable.Range(0, 10_000),
             new ParallelOptions { MaxDegreeOfParallelism = 64, CancellationToken = Stop },

@@ -1,19 +1,21 @@
 using System.Collections.Concurrent;
 using System.Diagnostics.Metrics;
+using Microsoft.Extensions.DependencyInjection;
 
 namespace Granary.Server.Tests;
 
-/// <summary>Sums of Granary's own counters since it was made, read as an exporter of metrics would.</summary>
+/// <summary>Sums of one server's counters since it was made, read as an exporter of metrics would.</summary>
 internal sealed class Counters : IDisposable
 {
     private readonly MeterListener _listener = new();
     private readonly ConcurrentDictionary<string, long> _sums = new();
 
-    public Counters()
+    public Counters(InProcessServer server)
     {
+        var meters = server.Services.GetRequiredService<IMeterFactory>();
         _listener.InstrumentPublished = (instrument, listener) =>
         {
-            if (instrument.Meter.Name.StartsWith("Granary.", StringComparison.Ordinal))
+            if (instrument.Meter.Scope == meters && instrument.Meter.Name.StartsWith("Granary.", StringComparison.Ordinal))
             {
                 listener.EnableMeasurementEvents(instrument);
             }

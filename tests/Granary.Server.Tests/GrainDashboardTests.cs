@@ -11,7 +11,6 @@ using Orleans.Services;
 namespace Granary.Server.Tests;
 
 /// <summary>Orleans' dashboard: what there is of it in the silo, and from where it is asked.</summary>
-[Collection("one server at a time")]
 public sealed class GrainDashboardTests
 {
     private static readonly HttpClient Http = new(new SocketsHttpHandler { UseCookies = false, AllowAutoRedirect = false });

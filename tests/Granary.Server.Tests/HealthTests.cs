@@ -11,7 +11,6 @@ using Microsoft.Extensions.Hosting;
 namespace Granary.Server.Tests;
 
 /// <summary>Whoever asks for health, by whatever way, is told the same of each state.</summary>
-[Collection("one server at a time")]
 public sealed class HealthTests
 {
     private static CancellationToken Stop => TestContext.Current.CancellationToken;

@@ -18,7 +18,6 @@ using Microsoft.Extensions.Logging;
 namespace Granary.Server.Tests;
 
 /// <summary>HTTP on the client port and beside it: who is let in where, and what stays up when a request does not.</summary>
-[Collection("one server at a time")]
 public sealed class HttpTests
 {
     private static readonly HttpClient Http = new();
@@ -214,8 +213,8 @@ public sealed class HttpTests
     [Fact]
     public async Task A_gateway_call_that_its_client_leaves_leaves_nothing_behind()
     {
-        using var counters = new Counters();
         await using var server = await InProcessServer.Start(Stop);
+        using var counters = new Counters(server);
         using var leaving = new HttpClient(new SocketsHttpHandler { ResponseDrainTimeout = TimeSpan.Zero });
         for (var i = 0; i < 20; i++)
         {
@@ -233,8 +232,8 @@ public sealed class HttpTests
     [Fact]
     public async Task A_client_that_leaves_its_WebSocket_frees_what_it_watched()
     {
-        using var counters = new Counters();
         await using var server = await InProcessServer.Start(Stop);
+        using var counters = new Counters(server);
         foreach (var says in (bool[])[true, false])
         {
             using var socket = new ClientWebSocket();

@@ -11,7 +11,6 @@ using Microsoft.Extensions.DependencyInjection;
 namespace Granary.Server.Tests;
 
 /// <summary>Grains and services of a server's own process call the store, and are told what a client by gRPC would be.</summary>
-[Collection("one server at a time")]
 public sealed class InClusterTests
 {
     private static readonly TimeSpan Generous = TimeSpan.FromSeconds(60);

@@ -9,7 +9,6 @@ using Grpc.Core;
 namespace Granary.Server.Tests;
 
 /// <summary>Deletions of many keys: whole at one revision like any other, and nobody else waits for them.</summary>
-[Collection("one server at a time")]
 public sealed class LargeDeletionTests
 {
     private const int Many = 100_000;
@@ -165,51 +164,6 @@ public sealed class LargeDeletionTests
         Assert.DoesNotContain((await ReadAll(without, Keys + 1)).SelectMany(response => response.Events), change => change.PrevKv is not null);
     }
 
-    [Theory]
-    [InlineData(false)]
-    [InlineData(true)]
-    public async Task Deleting_large_values_holds_none_of_them_in_memory(bool byLease)
-    {
-        const int Keys = 3_000;
-        const int ValueBytes = 100_000;
-        await using var server = await InProcessServer.Start(Stop, options => options with { Engine = Engine.Embedded });
-        var leases = new Lease.LeaseClient(server.Channel);
-        await leases.LeaseGrantAsync(new LeaseGrantRequest { ID = 7, TTL = 600 }, cancellationToken: Stop);
-        var value = ByteString.CopyFrom(new byte[ValueBytes]);
-        var next = -1;
-        await Task.WhenAll(Enumerable.Range(0, 4).Select(async _ =>
-        {
-            for (var i = Interlocked.Increment(ref next); i < Keys; i = Interlocked.Increment(ref next))
-            {
-                await server.Kv.PutAsync(new PutRequest { Key = Key(Name(i)), Value = value, Lease = 7 }, cancellationToken: Stop);
-            }
-        }));
-        using var watch = await Watch(server, fragment: false);
-        var before = GC.GetTotalMemory(forceFullCollection: true);
-        var most = before;
-        using var done = new CancellationTokenSource();
-        var sampling = Task.Run(() =>
-        {
-            while (!done.IsCancellationRequested)
-            {
-                most = Math.Max(most, GC.GetTotalMemory(forceFullCollection: false));
-                Thread.Yield();
-            }
-        }, Stop);
-        _ = byLease
-            ? (await leases.LeaseRevokeAsync(new LeaseRevokeRequest { ID = 7 }, cancellationToken: Stop)).Header
-            : (await server.Kv.DeleteRangeAsync(All, cancellationToken: Stop)).Header;
-        await Eventually.Holds("all have left the store", () => Task.FromResult(!server.Replica.HasDeferred), Generous, Stop);
-        Assert.Equal(Keys, (await ReadAll(watch, Keys)).Sum(response => response.Events.Count));
-        await done.CancelAsync();
-        await sampling;
-
-        // All values are ten times as much; what is no longer needed and not yet collected counts as well.
-        var grown = most - before;
-        TestContext.Current.TestOutputHelper!.WriteLine($"memory grew by {grown >> 20} MiB");
-        Assert.True(grown < (long)Keys * ValueBytes / 5, $"memory grew by {grown >> 20} MiB");
-    }
-
     [Fact]
     public async Task A_txn_whose_record_is_too_large_for_the_log_hurts_no_others_of_its_batch()
     {
@@ -226,7 +180,7 @@ public sealed class LargeDeletionTests
         {
             Success = { Enumerable.Range(0, LargeValues).Select(i => new RequestOp { RequestPut = new PutRequest { Key = Key(Name(i)), IgnoreValue = true } }) },
         };
-        using var counters = new Counters();
+        using var counters = new Counters(server);
         var latch = server.Latches.Open(TimeSpan.FromMinutes(5));
         await server.Writer().Latch(latch, Stop);
         var calls = new List<Task<long>>();
@@ -303,4 +257,54 @@ public sealed class LargeDeletionTests
     private static string Name(int i) => $"k{i:D6}/one-of-very-many";
 
     private static ByteString Key(string key) => ByteString.CopyFromUtf8(key);
+
+    /// <summary>Measures the managed heap, which all tests in the process share.</summary>
+    [Collection(AloneInProcess.Name)]
+    public sealed class Memory
+    {
+        [Theory]
+        [InlineData(false)]
+        [InlineData(true)]
+        public async Task Deleting_large_values_holds_none_of_them_in_memory(bool byLease)
+        {
+            const int Keys = 3_000;
+            const int ValueBytes = 100_000;
+            await using var server = await InProcessServer.Start(Stop, options => options with { Engine = Engine.Embedded });
+            var leases = new Lease.LeaseClient(server.Channel);
+            await leases.LeaseGrantAsync(new LeaseGrantRequest { ID = 7, TTL = 600 }, cancellationToken: Stop);
+            var value = ByteString.CopyFrom(new byte[ValueBytes]);
+            var next = -1;
+            await Task.WhenAll(Enumerable.Range(0, 4).Select(async _ =>
+            {
+                for (var i = Interlocked.Increment(ref next); i < Keys; i = Interlocked.Increment(ref next))
+                {
+                    await server.Kv.PutAsync(new PutRequest { Key = Key(Name(i)), Value = value, Lease = 7 }, cancellationToken: Stop);
+                }
+            }));
+            using var watch = await Watch(server, fragment: false);
+            var before = GC.GetTotalMemory(forceFullCollection: true);
+            var most = before;
+            using var done = new CancellationTokenSource();
+            var sampling = Task.Run(() =>
+            {
+                while (!done.IsCancellationRequested)
+                {
+                    most = Math.Max(most, GC.GetTotalMemory(forceFullCollection: false));
+                    Thread.Yield();
+                }
+            }, Stop);
+            _ = byLease
+                ? (await leases.LeaseRevokeAsync(new LeaseRevokeRequest { ID = 7 }, cancellationToken: Stop)).Header
+                : (await server.Kv.DeleteRangeAsync(All, cancellationToken: Stop)).Header;
+            await Eventually.Holds("all have left the store", () => Task.FromResult(!server.Replica.HasDeferred), Generous, Stop);
+            Assert.Equal(Keys, (await ReadAll(watch, Keys)).Sum(response => response.Events.Count));
+            await done.CancelAsync();
+            await sampling;
+
+            // All values are ten times as much; what is no longer needed and not yet collected counts as well.
+            var grown = most - before;
+            TestContext.Current.TestOutputHelper!.WriteLine($"memory grew by {grown >> 20} MiB");
+            Assert.True(grown < (long)Keys * ValueBytes / 5, $"memory grew by {grown >> 20} MiB");
+        }
+    }
 }

@@ -17,7 +17,7 @@ namespace Granary.Server.Tests;
 /// Put, Range and Txn have two ways through the server: the lean one and the gRPC library. The same calls go each way to a fresh server, and all that comes back
 /// is compared. A call that names an encoding takes the library's way.
 /// </summary>
-[Collection("one server at a time")]
+[Collection(AloneInProcess.Name)]
 public sealed class LeanPathTests
 {
     private static readonly TimeSpan Generous = TimeSpan.FromSeconds(60);
@@ -107,7 +107,7 @@ public sealed class LeanPathTests
     public async Task The_server_ends_a_call_at_its_deadline_and_does_not_write_it(bool byLibrary)
     {
         await using var server = await InProcessServer.Start(Stop);
-        using var counters = new Counters();
+        using var counters = new Counters(server);
         using var http = Channels.RawHttp2(server.Address);
         var latch = server.Latches.Open(TimeSpan.FromMinutes(5));
         await server.Writer().Latch(latch, Stop);

@@ -10,7 +10,6 @@ using Grpc.Core;
 namespace Granary.Server.Tests;
 
 /// <summary>Leases beyond what one client sees: over restarts, over several ranges, and when many want the same.</summary>
-[Collection("one server at a time")]
 public sealed class LeaseTests
 {
     private static readonly TimeSpan Generous = TimeSpan.FromSeconds(60);
@@ -115,8 +114,8 @@ public sealed class LeaseTests
     [Fact]
     public async Task A_thousand_clients_get_one_lock_once_each_in_the_order_of_their_keys_and_never_two_at_a_time()
     {
-        using var counters = new Counters();
         await using var server = await InProcessServer.Start(Stop);
+        using var counters = new Counters(server);
         var locks = new Protos.Concurrency.Lock.LockClient(server.Channel);
         var holders = 0;
         var order = new ConcurrentQueue<long>();
@@ -280,8 +279,8 @@ public sealed class LeaseTests
     [Fact]
     public async Task Streams_whose_client_has_said_all_or_is_gone_are_freed_also_while_they_wait_for_an_answer()
     {
-        using var counters = new Counters();
         await using var server = await InProcessServer.Start(Stop);
+        using var counters = new Counters(server);
         await new Lease.LeaseClient(server.Channel).LeaseGrantAsync(new LeaseGrantRequest { ID = 1, TTL = 600 }, cancellationToken: Stop);
         for (var round = 0; round < 10; round++)
         {

@@ -14,7 +14,6 @@ using Grpc.Core;
 namespace Granary.Server.Tests;
 
 /// <summary>What /metrics gives out: well-formed, with etcd's names, and with all that our dashboard and alerts ask for.</summary>
-[Collection("one server at a time")]
 public sealed partial class MetricsTests
 {
     // What etcd's own dashboards and alerts, and those of Kubernetes, ask for.
@@ -209,6 +208,26 @@ public sealed partial class MetricsTests
         Assert.Equal(2, Value(text, "grpc_server_msg_sent_total", "grpc_method=\"LeaseKeepAlive\""));
         Assert.Equal(3, Value(text, "etcd_mvcc_put_total"));
         Assert.Equal(1, Value(text, "etcd_debugging_mvcc_watcher_total"));
+    }
+
+    [Fact]
+    public async Task Two_servers_in_one_process_export_only_their_own_measurements()
+    {
+        await using var idle = await InProcessServer.Start(Stop);
+        await using var used = await InProcessServer.Start(Stop);
+        var ofUsed = await ScrapeAfterUse(used);
+        var ofIdle = await Http.GetStringAsync(idle.Address + "/metrics", Stop);
+        foreach (var (name, value) in (ValueTuple<string, double>[])
+            [
+                ("etcd_mvcc_put_total", 3), ("etcd_debugging_lease_granted_total", 2), ("etcd_debugging_mvcc_watcher_total", 1),
+                ("etcd_mvcc_txn_total", 1), ("etcd_server_health_success", 1),
+            ])
+        {
+            Assert.Equal((name, value, 0), (name, Value(ofUsed, name), Value(ofIdle, name)));
+        }
+
+        Assert.Equal((1, 4), (Value(ofIdle, "etcd_debugging_mvcc_current_revision"), Value(ofUsed, "etcd_debugging_mvcc_current_revision")));
+        Assert.True(Value(ofIdle, "etcd_disk_wal_write_bytes_total") < Value(ofUsed, "etcd_disk_wal_write_bytes_total"));
     }
 
     /// <summary>Does a little of everything, and says what is measured then.</summary>

@@ -10,7 +10,6 @@ using Grpc.Core;
 namespace Granary.Server.Tests;
 
 /// <summary>A server under clients that behave badly, as a process of its own, so that its memory can be weighed.</summary>
-[Collection("one server at a time")]
 public sealed class OverloadTests
 {
     private const int Connections = 2000;

@@ -4,7 +4,7 @@ using Granary.Server.Identity;
 namespace Granary.Server.Tests;
 
 /// <summary>What can be learnt from how long a refused login takes.</summary>
-[Collection("one server at a time")]
+[Collection(AloneInProcess.Name)]
 public sealed class PasswordTests
 {
     private const int Tries = 31;

@@ -5,7 +5,6 @@ using Orleans.Core.Internal;
 namespace Granary.Server.Tests;
 
 /// <summary>Writers wake the activation of a range's grain directly. When Orleans ends it, the next one takes over.</summary>
-[Collection("one server at a time")]
 public sealed class RangeActivationTests
 {
     private static readonly TimeSpan Generous = TimeSpan.FromSeconds(60);

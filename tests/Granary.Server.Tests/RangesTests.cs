@@ -8,7 +8,6 @@ using Grpc.Core;
 namespace Granary.Server.Tests;
 
 /// <summary>Nothing may assume that there is one range: with several, requests are answered just the same.</summary>
-[Collection("one server at a time")]
 public sealed class RangesTests
 {
     private static CancellationToken Stop => TestContext.Current.CancellationToken;

@@ -4,7 +4,6 @@ using Grpc.Reflection.V1Alpha;
 namespace Granary.Server.Tests;
 
 /// <summary>Tools without the .proto files can ask the server for them.</summary>
-[Collection("one server at a time")]
 public sealed class ReflectionTests
 {
     private static CancellationToken Stop => TestContext.Current.CancellationToken;

@@ -15,7 +15,7 @@ using Microsoft.Extensions.Logging;
 namespace Granary.Server.Tests;
 
 /// <summary>One trace from the client's traceparent through rpc, grain call, evaluate, commit and apply, received by OTLP.</summary>
-[Collection("one server at a time")]
+[Collection(AloneInProcess.Name)]
 public sealed class TraceTests
 {
     private static CancellationToken Stop => TestContext.Current.CancellationToken;
@@ -86,7 +86,7 @@ public sealed class TraceTests
         await using var receiver = await Receiver.Start();
         await using var server = await InProcessServer.Start(Stop, options => options with { Tracing = new TracingOptions(receiver.Address, "granary", "", 0) });
         var latch = server.Latches.Open(TimeSpan.FromMinutes(5));
-        using var counters = new Counters();
+        using var counters = new Counters(server);
         await server.Writer().Latch(latch, Stop);
         var first = ActivityTraceId.CreateRandom();
         var second = ActivityTraceId.CreateRandom();

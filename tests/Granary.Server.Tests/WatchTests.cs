@@ -9,7 +9,6 @@ using Microsoft.Extensions.DependencyInjection;
 namespace Granary.Server.Tests;
 
 /// <summary>Watch streams as a whole: what they cost while their client does not read, and what is left of them when they are gone.</summary>
-[Collection("one server at a time")]
 public sealed class WatchTests
 {
     private static readonly TimeSpan Generous = TimeSpan.FromSeconds(60);
@@ -19,8 +18,8 @@ public sealed class WatchTests
     [Fact]
     public async Task Ten_thousand_streams_that_came_and_went_leave_nothing_behind()
     {
-        using var counters = new Counters();
         await using var server = await InProcessServer.Start(Stop);
+        using var counters = new Counters(server);
         for (var round = 0; round < 10; round++)
         {
             using var leave = new CancellationTokenSource();
@@ -59,8 +58,8 @@ public sealed class WatchTests
     [Fact]
     public async Task A_client_that_does_not_read_delays_nobody_and_is_caught_up_when_it_reads_again()
     {
-        using var counters = new Counters();
         await using var server = await InProcessServer.Start(Stop, options => options with { WatchStreamBufferBytes = 64 << 10 });
+        using var counters = new Counters(server);
         using var slowChannel = Channels.To("http://" + server.Channel.Target);
         using var slow = new Watch.WatchClient(slowChannel).Watch(cancellationToken: Stop);
         using var quick = new Watch.WatchClient(server.Channel).Watch(cancellationToken: Stop);
@@ -89,8 +88,8 @@ public sealed class WatchTests
     [Fact]
     public async Task A_client_that_fell_behind_a_compaction_is_told_so()
     {
-        using var counters = new Counters();
         await using var server = await InProcessServer.Start(Stop, options => options with { WatchStreamBufferBytes = 64 << 10 });
+        using var counters = new Counters(server);
         using var slow = new Watch.WatchClient(server.Channel).Watch(cancellationToken: Stop);
         await Create(slow, new WatchCreateRequest { Key = Key("k") });
         var value = ByteString.CopyFrom(new byte[100_000]);

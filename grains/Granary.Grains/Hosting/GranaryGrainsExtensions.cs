@@ -1,4 +1,3 @@
-using System.Runtime.CompilerServices;
 using Granary.Grains.KeyRanges;
 using Granary.Grains.Leases;
 using Granary.Grains.Placement;
@@ -30,6 +29,7 @@ public static class GranaryGrainsExtensions
         var services = silo.Services;
         services.TryAddSingleton(TimeProvider.System);
         services.AddSingleton(options);
+        services.AddMetrics().AddSingleton<KeyRangeMetrics>().AddSingleton<WatchMetrics>().AddSingleton<LeaseMetrics>();
         services.AddSingleton<LatchTable>();
         services.AddSingleton(new ScanSlots(2 * Environment.ProcessorCount, options.MaxWaitingScans));
         services.AddSingleton(new AnswerBudget(options.AnswerMemoryBytes, Environment.ProcessorCount));
@@ -55,11 +55,6 @@ public static class GranaryGrainsExtensions
             return new HomeDirectory(_ => here);
         });
         silo.AddGrainDirectory(HomeDirectory.OfSilos, static (_, _) => new HomeDirectory(GrainHomes.OfSilo));
-
-        // What was never counted shows as 0, and not as nothing: so the instruments are there before anything is.
-        RuntimeHelpers.RunClassConstructor(typeof(KeyRangeMetrics).TypeHandle);
-        RuntimeHelpers.RunClassConstructor(typeof(WatchMetrics).TypeHandle);
-        RuntimeHelpers.RunClassConstructor(typeof(LeaseMetrics).TypeHandle);
         return silo;
     }
 

@@ -37,6 +37,7 @@ internal sealed class KeyRangeGrain : Grain, IKeyRangeGrain
     private readonly Replica _replica;
     private readonly ICommitLog _log;
     private readonly KeyRangeOptions _options;
+    private readonly KeyRangeMetrics _metrics;
     private readonly OwnRangeWriter _writer;
     private readonly LatchQueue _latches;
     private readonly LargeDeletionQueue _large;
@@ -45,11 +46,13 @@ internal sealed class KeyRangeGrain : Grain, IKeyRangeGrain
     private bool _isLeaving;
     private long _term;
 
-    public KeyRangeGrain(IGrainContext context, RangeWriters writers, Replica replica, ICommitLog log, LatchTable latches, KeyRangeOptions options)
+    public KeyRangeGrain(
+        IGrainContext context, RangeWriters writers, Replica replica, ICommitLog log, LatchTable latches, KeyRangeOptions options, KeyRangeMetrics metrics)
     {
         _replica = replica;
         _log = log;
         _options = options;
+        _metrics = metrics;
         _writer = writers.Own(context.GrainId.Key.ToString()!);
         _latches = new LatchQueue(latches, options.LatchCheckInterval);
         _large = new LargeDeletionQueue(replica, options.MaxBatchChanges, PumpIfIdle);
@@ -264,14 +267,14 @@ internal sealed class KeyRangeGrain : Grain, IKeyRangeGrain
             }
 
             var decided = Stopwatch.GetTimestamp();
-            KeyRangeMetrics.BatchRequests.Record(batch.Count);
-            KeyRangeMetrics.Evaluation.Record(Stopwatch.GetElapsedTime(start, decided).TotalSeconds);
+            _metrics.BatchRequests.Record(batch.Count);
+            _metrics.Evaluation.Record(Stopwatch.GetElapsedTime(start, decided).TotalSeconds);
 
             // Who changed nothing may have read what this batch is about to write: all answers wait for the commit.
             if (evaluation.IsIdle
                 || await _log.Append(new CommitBatch(evaluation, view.State.AppliedIndex, _term, view.State.Ranges!.Version, null, sampled ?? [])) == AppendOutcome.Committed)
             {
-                KeyRangeMetrics.Commit.Record(Stopwatch.GetElapsedTime(decided).TotalSeconds);
+                _metrics.Commit.Record(Stopwatch.GetElapsedTime(decided).TotalSeconds);
                 _large.Note(evaluation);
                 for (var i = 0; i < count; i++)
                 {
@@ -286,7 +289,7 @@ internal sealed class KeyRangeGrain : Grain, IKeyRangeGrain
                 return count;
             }
 
-            KeyRangeMetrics.Refused.Add(1);
+            _metrics.Refused.Add(1);
         }
 
         throw new EtcdException(EtcdError.Timeout);
@@ -306,7 +309,7 @@ internal sealed class KeyRangeGrain : Grain, IKeyRangeGrain
                     return;
                 }
 
-                KeyRangeMetrics.Refused.Add(1);
+                _metrics.Refused.Add(1);
                 if (++write.Attempts < LargeDeletion.MaxAttempts)
                 {
                     _large.Add(write);

@@ -4,53 +4,57 @@ using System.Diagnostics.Metrics;
 namespace Granary.Grains.KeyRanges;
 
 /// <summary>What the grains of key ranges measure.</summary>
-public static class KeyRangeMetrics
+public sealed class KeyRangeMetrics
 {
     public const string MeterName = "Granary.Grains";
 
-    private static readonly Meter Meter = new(MeterName);
+    private readonly Histogram<double> _range;
+    private readonly Counter<long> _ranges;
 
-    internal static readonly UpDownCounter<int> Queued =
-        Meter.CreateUpDownCounter<int>("granary.writes.queued", description: "Writes that wait for their batch.");
+    public KeyRangeMetrics(IMeterFactory meters)
+    {
+        var meter = meters.Create(MeterName);
+        Queued = meter.CreateUpDownCounter<int>("granary.writes.queued", description: "Writes that wait for their batch.");
+        Dropped = meter.CreateCounter<int>("granary.writes.dropped", description: "Cancelled writes that were taken from the queue unevaluated.");
+        Cancelled = meter.CreateCounter<int>("granary.writes.cancelled", description: "Writes whose caller left while they waited.");
+        Refused = meter.CreateCounter<int>("granary.batches.refused", description: "Batches that the log refused and that were evaluated anew.");
+        BatchRequests = meter.CreateHistogram<int>("granary.batch.requests", description: "Requests that one batch was made of.");
+        Evaluation = meter.CreateHistogram<double>("granary.batch.evaluation.duration", "s", "Time to decide all requests of a batch.");
+        Commit = meter.CreateHistogram<double>("granary.batch.commit.duration", "s", "Time from a decided batch to its commit, waiting for others included.");
+        _ranges = meter.CreateCounter<long>("granary.ranges", description: "Range requests that were answered.");
+        Txns = meter.CreateCounter<long>("granary.txns", description: "Txns that were answered, those that only read included.");
+        _range = meter.CreateHistogram<double>("granary.range.duration", "s", "Time to read a range.");
+        ActiveScans = meter.CreateUpDownCounter<int>("granary.scans.active", description: "Scans of more than one step that run, or wait for their turn.");
+        AbandonedScans = meter.CreateCounter<int>("granary.scans.abandoned", description: "Scans that were left because their caller had gone.");
+        ActiveCalls = meter.CreateUpDownCounter<int>("granary.grain.calls.active", description: "Calls that key range grains are serving.");
+    }
 
-    internal static readonly Counter<int> Dropped =
-        Meter.CreateCounter<int>("granary.writes.dropped", description: "Cancelled writes that were taken from the queue unevaluated.");
+    internal UpDownCounter<int> Queued { get; }
 
-    internal static readonly Counter<int> Cancelled =
-        Meter.CreateCounter<int>("granary.writes.cancelled", description: "Writes whose caller left while they waited.");
+    internal Counter<int> Dropped { get; }
 
-    internal static readonly Counter<int> Refused =
-        Meter.CreateCounter<int>("granary.batches.refused", description: "Batches that the log refused and that were evaluated anew.");
+    internal Counter<int> Cancelled { get; }
 
-    internal static readonly Histogram<int> BatchRequests =
-        Meter.CreateHistogram<int>("granary.batch.requests", description: "Requests that one batch was made of.");
+    internal Counter<int> Refused { get; }
 
-    internal static readonly Histogram<double> Evaluation =
-        Meter.CreateHistogram<double>("granary.batch.evaluation.duration", "s", "Time to decide all requests of a batch.");
+    internal Histogram<int> BatchRequests { get; }
 
-    internal static readonly Histogram<double> Commit =
-        Meter.CreateHistogram<double>("granary.batch.commit.duration", "s", "Time from a decided batch to its commit, waiting for others included.");
+    internal Histogram<double> Evaluation { get; }
 
-    private static readonly Counter<long> Ranges = Meter.CreateCounter<long>("granary.ranges", description: "Range requests that were answered.");
+    internal Histogram<double> Commit { get; }
 
-    internal static readonly Counter<long> Txns = Meter.CreateCounter<long>("granary.txns", description: "Txns that were answered, those that only read included.");
+    internal Counter<long> Txns { get; }
 
-    private static readonly Histogram<double> Range =
-        Meter.CreateHistogram<double>("granary.range.duration", "s", "Time to read a range.");
+    internal UpDownCounter<int> ActiveScans { get; }
 
-    internal static readonly UpDownCounter<int> ActiveScans =
-        Meter.CreateUpDownCounter<int>("granary.scans.active", description: "Scans of more than one step that run, or wait for their turn.");
+    internal Counter<int> AbandonedScans { get; }
 
-    internal static readonly Counter<int> AbandonedScans =
-        Meter.CreateCounter<int>("granary.scans.abandoned", description: "Scans that were left because their caller had gone.");
-
-    internal static readonly UpDownCounter<int> ActiveCalls =
-        Meter.CreateUpDownCounter<int>("granary.grain.calls.active", description: "Calls that key range grains are serving.");
+    internal UpDownCounter<int> ActiveCalls { get; }
 
     /// <summary>A range was answered that was begun at a timestamp of the stopwatch.</summary>
-    internal static void CountRange(long start)
+    internal void CountRange(long start)
     {
-        Ranges.Add(1);
-        Range.Record(Stopwatch.GetElapsedTime(start).TotalSeconds);
+        _ranges.Add(1);
+        _range.Record(Stopwatch.GetElapsedTime(start).TotalSeconds);
     }
 }

@@ -14,7 +14,7 @@ namespace Granary.Grains.KeyRanges;
 
 /// <summary>Reads from this silo's replica. What is short is read in the turn, what is long goes on beside it, in steps.</summary>
 [StatelessWorker, Reentrant, GrainDirectory(HomeDirectory.OfThisSilo)]
-internal sealed class KeyRangeReaderGrain(Replica replica, ScanSlots slots) : Grain, IKeyRangeReaderGrain
+internal sealed class KeyRangeReaderGrain(Replica replica, ScanSlots slots, KeyRangeMetrics metrics) : Grain, IKeyRangeReaderGrain
 {
     private const int EntriesPerStep = 256;
 
@@ -37,7 +37,7 @@ internal sealed class KeyRangeReaderGrain(Replica replica, ScanSlots slots) : Gr
             evaluation = new RangeEvaluation(request, view);
             if (evaluation.Step(EntriesPerStep))
             {
-                KeyRangeMetrics.CountRange(start);
+                metrics.CountRange(start);
                 return new(evaluation.Response());
             }
 
@@ -94,7 +94,7 @@ internal sealed class KeyRangeReaderGrain(Replica replica, ScanSlots slots) : Gr
                 using var view = replica.View();
                 EtcdException.ThrowIf(AccessRules.Check(view, caller, request));
                 var response = new BatchEvaluation(view) { OnRead = share?.NewCounter() }.Txn(request, cancellationToken);
-                KeyRangeMetrics.Txns.Add(1);
+                metrics.Txns.Add(1);
                 share?.EndReading();
                 return response;
             }
@@ -155,7 +155,7 @@ internal sealed class KeyRangeReaderGrain(Replica replica, ScanSlots slots) : Gr
 
                     share?.GrowTo(evaluation.Bytes);
                     share?.EndReading();
-                    KeyRangeMetrics.CountRange(start);
+                    metrics.CountRange(start);
                     return evaluation.Response();
                 },
                 cancellationToken);
@@ -188,7 +188,7 @@ internal sealed class KeyRangeReaderGrain(Replica replica, ScanSlots slots) : Gr
 
     private async Task<T> Scan<T>(Func<T> scan, CancellationToken cancellationToken)
     {
-        KeyRangeMetrics.ActiveScans.Add(1);
+        metrics.ActiveScans.Add(1);
         try
         {
             using var slot = await slots.Take(cancellationToken);
@@ -196,12 +196,12 @@ internal sealed class KeyRangeReaderGrain(Replica replica, ScanSlots slots) : Gr
         }
         catch (OperationCanceledException)
         {
-            KeyRangeMetrics.AbandonedScans.Add(1);
+            metrics.AbandonedScans.Add(1);
             throw;
         }
         finally
         {
-            KeyRangeMetrics.ActiveScans.Add(-1);
+            metrics.ActiveScans.Add(-1);
         }
     }
 }

@@ -9,7 +9,7 @@ using Granary.Storage.Replicas;
 namespace Granary.Grains.KeyRanges;
 
 /// <summary>Reads single keys from this silo's replica, on the caller's thread: to call <see cref="IKeyRangeReaderGrain"/> would take as long as all the rest.</summary>
-public sealed class KeyReads(Replica replica)
+public sealed class KeyReads(Replica replica, KeyRangeMetrics metrics)
 {
     /// <param name="request">A range of one key, checked before.</param>
     /// <param name="caller">Who asks.</param>
@@ -22,7 +22,7 @@ public sealed class KeyReads(Replica replica)
         using var view = replica.View();
         EtcdException.ThrowIf(AccessRules.Check(view, caller, request));
         var response = RangeEvaluation.Run(request, view, cancellationToken);
-        KeyRangeMetrics.CountRange(start);
+        metrics.CountRange(start);
         return response;
     }
 }

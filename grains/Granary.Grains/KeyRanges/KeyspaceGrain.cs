@@ -21,7 +21,8 @@ namespace Granary.Grains.KeyRanges;
 /// </summary>
 [Reentrant, LeaderPlacement, GrainDirectory(HomeDirectory.OfTerms)]
 internal sealed class KeyspaceGrain(
-    Replica replica, ICommitLog log, LatchTable latches, ForwardedCalls forwarded, CompactionWorker compaction, KeyRangeOptions options) : Grain, IKeyspaceGrain
+    Replica replica, ICommitLog log, LatchTable latches, ForwardedCalls forwarded, CompactionWorker compaction, KeyRangeOptions options, KeyRangeMetrics metrics)
+    : Grain, IKeyspaceGrain
 {
     private const int MaxRefusals = 100;
 
@@ -29,7 +30,7 @@ internal sealed class KeyspaceGrain(
         (DeleteRangeResponse?)await Coordinate(request, caller, view => RangesTouched.By(request, view.State.Ranges!), cancellationToken, share: share);
 
     public async ValueTask<TxnResponse?> Txn(TxnRequest request, Caller caller, AnswerShare? share, CancellationToken cancellationToken) =>
-        (TxnResponse?)await Coordinate(request, caller, view => RangesTouched.By(request, view.State.Ranges!), cancellationToken, KeyRangeMetrics.Txns, share);
+        (TxnResponse?)await Coordinate(request, caller, view => RangesTouched.By(request, view.State.Ranges!), cancellationToken, metrics.Txns, share);
 
     public async ValueTask<LeaseRevokeResponse> Revoke(LeaseRevokeRequest request, Caller caller, CancellationToken cancellationToken) =>
         (LeaseRevokeResponse)(await Coordinate(request, caller, view => RangesOf(request.ID, view), cancellationToken))!;
@@ -82,7 +83,7 @@ internal sealed class KeyspaceGrain(
         var term = KeyRangeGrainKey.Term(this.GetPrimaryKeyString());
         await log.Admit(request, cancellationToken);
         forwarded.MakeOnce();
-        using var write = new PendingWrite(request, caller, 0, GrainTrace.Caller(), cancellationToken, share);
+        using var write = new PendingWrite(request, caller, 0, GrainTrace.Caller(), metrics, cancellationToken, share);
         for (var refusals = 0; refusals < MaxRefusals; refusals++)
         {
             cancellationToken.ThrowIfCancellationRequested();
@@ -139,7 +140,7 @@ internal sealed class KeyspaceGrain(
                 latches.Close(latch);
             }
 
-            KeyRangeMetrics.Refused.Add(1);
+            metrics.Refused.Add(1);
         }
 
         throw new EtcdException(EtcdError.Timeout);

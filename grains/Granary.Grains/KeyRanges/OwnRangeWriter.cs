@@ -12,7 +12,8 @@ namespace Granary.Grains.KeyRanges;
 /// Writes to a range of this silo. They wait in a queue that this shares with the range's grain, each with its own token and trace, and are answered from there:
 /// a call for each of them would cost as much as deciding it. A grain that rests is woken.
 /// </summary>
-internal sealed class OwnRangeWriter(IKeyRangeGrain grain, WriteQueue queue, Replica replica, ICommitLog log, ForwardedCalls forwarded) : IRangeWriter
+internal sealed class OwnRangeWriter(
+    IKeyRangeGrain grain, WriteQueue queue, Replica replica, ICommitLog log, ForwardedCalls forwarded, KeyRangeMetrics metrics) : IRangeWriter
 {
     private volatile Action? _wakeActivation;
 
@@ -28,7 +29,7 @@ internal sealed class OwnRangeWriter(IKeyRangeGrain grain, WriteQueue queue, Rep
         Write<DeleteRangeResponse>(request, caller, request.Key.Length + request.RangeEnd.Length, cancellationToken, share: share);
 
     public ValueTask<TxnResponse?> Txn(TxnRequest request, Caller caller, AnswerShare? share, CancellationToken cancellationToken) =>
-        Write<TxnResponse>(request, caller, request.CalculateSize(), cancellationToken, KeyRangeMetrics.Txns, share);
+        Write<TxnResponse>(request, caller, request.CalculateSize(), cancellationToken, metrics.Txns, share);
 
     public ValueTask<LeaseGrantResponse> Grant(LeaseGrantRequest request, Caller caller, CancellationToken cancellationToken) =>
         Write<LeaseGrantResponse>(request, caller, request.CalculateSize(), cancellationToken)!;
@@ -55,13 +56,13 @@ internal sealed class OwnRangeWriter(IKeyRangeGrain grain, WriteQueue queue, Rep
         await log.Admit(request, cancellationToken);
         ReplacedPairs.Preload(replica, request);
         forwarded.MakeOnce();
-        using var write = new PendingWrite(request, caller, sizeBytes, GrainTrace.Caller(), cancellationToken, share);
+        using var write = new PendingWrite(request, caller, sizeBytes, GrainTrace.Caller(), metrics, cancellationToken, share);
         if (queue.Enqueue(write))
         {
             _ = Wake();
         }
 
-        KeyRangeMetrics.ActiveCalls.Add(1);
+        metrics.ActiveCalls.Add(1);
         try
         {
             var answer = await write.Completion;
@@ -74,7 +75,7 @@ internal sealed class OwnRangeWriter(IKeyRangeGrain grain, WriteQueue queue, Rep
         }
         finally
         {
-            KeyRangeMetrics.ActiveCalls.Add(-1);
+            metrics.ActiveCalls.Add(-1);
         }
     }
 

@@ -17,6 +17,7 @@ internal sealed class PendingWrite : IDisposable
     private readonly IMessage _request;
     private readonly Caller _caller;
     private readonly AnswerShare? _share;
+    private readonly KeyRangeMetrics _metrics;
     private readonly CancellationToken _cancellationToken;
     private readonly CancellationTokenRegistration _registration;
     private int _state;
@@ -27,12 +28,14 @@ internal sealed class PendingWrite : IDisposable
     /// <param name="caller">On whose behalf.</param>
     /// <param name="sizeBytes">Bytes of the request.</param>
     /// <param name="trace">Of the request.</param>
+    /// <param name="metrics">Counts the write if it is cancelled in the queue.</param>
     /// <param name="cancellationToken">Of the call.</param>
     /// <param name="share">Of an answer that may be large; if it finds no room the write comes to a <see cref="NoRoomException"/>, and to nothing else.</param>
     public PendingWrite(
-        IMessage request, Caller caller, int sizeBytes, ActivityContext trace, CancellationToken cancellationToken, AnswerShare? share = null)
+        IMessage request, Caller caller, int sizeBytes, ActivityContext trace, KeyRangeMetrics metrics, CancellationToken cancellationToken, AnswerShare? share = null)
     {
         _share = share;
+        _metrics = metrics;
         _request = request;
         _caller = caller ?? throw new ArgumentNullException(nameof(caller), "A write needs to say on whose behalf it is made.");
         SizeBytes = sizeBytes;
@@ -108,7 +111,7 @@ internal sealed class PendingWrite : IDisposable
     {
         if (Interlocked.CompareExchange(ref _state, Left, Queued) == Queued)
         {
-            KeyRangeMetrics.Cancelled.Add(1);
+            _metrics.Cancelled.Add(1);
         }
 
         // One that is in a batch goes on. Its caller does not wait for that: the log may stand still.

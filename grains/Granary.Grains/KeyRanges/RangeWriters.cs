@@ -6,7 +6,7 @@ using Orleans;
 namespace Granary.Grains.KeyRanges;
 
 /// <summary>How the ranges of this silo are written to, by the keys of their grains. Those of earlier terms stay: they are small, and a late call may still come to one.</summary>
-public sealed class RangeWriters(IGrainFactory grains, Replica replica, ICommitLog log, ForwardedCalls forwarded, KeyRangeOptions options)
+public sealed class RangeWriters(IGrainFactory grains, Replica replica, ICommitLog log, ForwardedCalls forwarded, KeyRangeOptions options, KeyRangeMetrics metrics)
 {
     private readonly ConcurrentDictionary<string, OwnRangeWriter> _writers = new();
 
@@ -16,5 +16,10 @@ public sealed class RangeWriters(IGrainFactory grains, Replica replica, ICommitL
     internal OwnRangeWriter Own(string key) => _writers.GetOrAdd(key, New);
 
     private OwnRangeWriter New(string key) => new(
-        grains.GetGrain<IKeyRangeGrain>(key), new WriteQueue(options.MaxQueuedRequests, options.MaxQueuedBytes, options.MaxBatchBytes), replica, log, forwarded);
+        grains.GetGrain<IKeyRangeGrain>(key),
+        new WriteQueue(options.MaxQueuedRequests, options.MaxQueuedBytes, options.MaxBatchBytes, metrics),
+        replica,
+        log,
+        forwarded,
+        metrics);
 }

@@ -6,7 +6,7 @@ namespace Granary.Grains.KeyRanges;
 /// Writes in the order in which they came. Bounded in number and bytes, so that a stalled log pushes back on clients; the last one may go beyond
 /// the bytes, since a single write may be larger than they are. Any thread adds to it; the range's grain alone takes from it.
 /// </summary>
-internal sealed class WriteQueue(int maxRequests, long maxBytes, int maxBatchBytes)
+internal sealed class WriteQueue(int maxRequests, long maxBytes, int maxBatchBytes, KeyRangeMetrics metrics)
 {
     private readonly Lock _gate = new();
     private readonly Queue<PendingWrite> _waiting = new();
@@ -31,7 +31,7 @@ internal sealed class WriteQueue(int maxRequests, long maxBytes, int maxBatchByt
             (rests, _rests) = (_rests, false);
         }
 
-        KeyRangeMetrics.Queued.Add(1);
+        metrics.Queued.Add(1);
         return rests;
     }
 
@@ -68,8 +68,8 @@ internal sealed class WriteQueue(int maxRequests, long maxBytes, int maxBatchByt
             }
         }
 
-        KeyRangeMetrics.Queued.Add(-taken);
-        KeyRangeMetrics.Dropped.Add(dropped);
+        metrics.Queued.Add(-taken);
+        metrics.Dropped.Add(dropped);
     }
 
     /// <summary>Ends all that waits. The grain has to be woken for what comes next.</summary>
@@ -84,7 +84,7 @@ internal sealed class WriteQueue(int maxRequests, long maxBytes, int maxBatchByt
             _rests = true;
         }
 
-        KeyRangeMetrics.Queued.Add(-writes.Length);
+        metrics.Queued.Add(-writes.Length);
         Array.ForEach(writes, write => write.Fail(exception));
     }
 }

@@ -21,7 +21,7 @@ namespace Granary.Grains.Leases;
 /// </summary>
 [Reentrant, KeepAlive, LeaderPlacement, GrainDirectory(HomeDirectory.OfTerms)]
 internal sealed partial class LeaseGrain(
-    Replica replica, ICommitLog log, RangeWriters writers, ILeadership leadership, TimeProvider time, ILogger<LeaseGrain> logger)
+    Replica replica, ICommitLog log, RangeWriters writers, ILeadership leadership, TimeProvider time, LeaseMetrics metrics, ILogger<LeaseGrain> logger)
     : Grain, ILeaseGrain, IDisposable
 {
     // Below it a client could hardly renew in time; etcd's at its default election timeout.
@@ -38,7 +38,7 @@ internal sealed partial class LeaseGrain(
     // When the log stands still for longer than a call waits, a lease may be granted that this grain is never told of.
     private static readonly TimeSpan UnansweredPatience = TimeSpan.FromMinutes(10);
 
-    private readonly LeaseTimers _timers = new(time);
+    private readonly LeaseTimers _timers = new(time, metrics);
 
     private readonly CancellationTokenSource _deactivating = new();
     private LeaseWrites _writes = null!;
@@ -63,7 +63,7 @@ internal sealed partial class LeaseGrain(
     {
         await _deactivating.CancelAsync();
         await _expiry;
-        LeaseMetrics.Live.Add(-_timers.Count);
+        metrics.Live.Add(-_timers.Count);
     }
 
     public void Dispose() => _deactivating.Dispose();
@@ -83,7 +83,7 @@ internal sealed partial class LeaseGrain(
     {
         cancellationToken.ThrowIfCancellationRequested();
         var response = await _writes.End(request.ID, caller).WaitAsync(cancellationToken);
-        LeaseMetrics.Revoked.Add(1);
+        metrics.Revoked.Add(1);
         return response;
     }
 
@@ -113,7 +113,7 @@ internal sealed partial class LeaseGrain(
             }
         }
 
-        LeaseMetrics.Renewed.Add(renewed);
+        metrics.Renewed.Add(renewed);
         if (ending is not null)
         {
             await Task.WhenAll(ending).WaitAsync(cancellationToken);
@@ -193,8 +193,8 @@ internal sealed partial class LeaseGrain(
             _timers.Add(request.ID, request.TTL);
         }
 
-        LeaseMetrics.Granted.Add(1);
-        LeaseMetrics.Ttl.Record(request.TTL);
+        metrics.Granted.Add(1);
+        metrics.Ttl.Record(request.TTL);
         return response;
     }
 
@@ -293,8 +293,8 @@ internal sealed partial class LeaseGrain(
         try
         {
             await _writes.EndExpired(lease.Id);
-            LeaseMetrics.Expired.Add(1);
-            LeaseMetrics.Lateness.Record(-_timers.Remaining(lease).TotalSeconds);
+            metrics.Expired.Add(1);
+            metrics.Lateness.Record(-_timers.Remaining(lease).TotalSeconds);
         }
         catch (EtcdException exception) when (exception.Error == EtcdError.LeaseNotFound)
         {

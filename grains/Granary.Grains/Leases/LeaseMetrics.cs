@@ -4,22 +4,35 @@ using Granary.Grains.KeyRanges;
 namespace Granary.Grains.Leases;
 
 /// <summary>What the lease grains measure.</summary>
-internal static class LeaseMetrics
+public sealed class LeaseMetrics
 {
-    private static readonly Meter Meter = new(KeyRangeMetrics.MeterName);
+    public LeaseMetrics(IMeterFactory meters)
+    {
+        var meter = meters.Create(KeyRangeMetrics.MeterName);
+        Live = meter.CreateUpDownCounter<int>("granary.leases", description: "Leases whose time is running.");
+        Granted = meter.CreateCounter<int>("granary.leases.granted", description: "Leases that were granted.");
+        Ttl = meter.CreateHistogram<long>("granary.leases.ttl.seconds", description: "Times to live that were granted.");
+        Renewed = meter.CreateCounter<int>("granary.leases.renewed", description: "Leases that were kept alive.");
+        Revoked = meter.CreateCounter<int>("granary.leases.revoked", description: "Leases that clients revoked.");
+        Expired = meter.CreateCounter<int>("granary.leases.expired", description: "Leases that ran out.");
+        Lateness = meter.CreateHistogram<double>(
+            "granary.leases.expiry.lateness", "s", "Time from a lease's deadline until its keys were deleted.");
+        KeepAliveStreams = meter.CreateUpDownCounter<int>("granary.leases.keepalive.streams", description: "Streams on which clients keep leases alive.");
+    }
 
-    public static readonly UpDownCounter<int> Live = Meter.CreateUpDownCounter<int>("granary.leases", description: "Leases whose time is running.");
+    public UpDownCounter<int> KeepAliveStreams { get; }
 
-    public static readonly Counter<int> Granted = Meter.CreateCounter<int>("granary.leases.granted", description: "Leases that were granted.");
+    internal UpDownCounter<int> Live { get; }
 
-    public static readonly Histogram<long> Ttl = Meter.CreateHistogram<long>("granary.leases.ttl.seconds", description: "Times to live that were granted.");
+    internal Counter<int> Granted { get; }
 
-    public static readonly Counter<int> Renewed = Meter.CreateCounter<int>("granary.leases.renewed", description: "Leases that were kept alive.");
+    internal Histogram<long> Ttl { get; }
 
-    public static readonly Counter<int> Revoked = Meter.CreateCounter<int>("granary.leases.revoked", description: "Leases that clients revoked.");
+    internal Counter<int> Renewed { get; }
 
-    public static readonly Counter<int> Expired = Meter.CreateCounter<int>("granary.leases.expired", description: "Leases that ran out.");
+    internal Counter<int> Revoked { get; }
 
-    public static readonly Histogram<double> Lateness = Meter.CreateHistogram<double>(
-        "granary.leases.expiry.lateness", "s", "Time from a lease's deadline until its keys were deleted.");
+    internal Counter<int> Expired { get; }
+
+    internal Histogram<double> Lateness { get; }
 }

@@ -6,7 +6,7 @@ namespace Granary.Grains.Leases;
 /// could take no renewal, and does not charge that to its leases.
 /// </summary>
 /// <remarks>Whoever owns the timers has them <see cref="Look"/> at the clock twice within <see cref="LongestUnseen"/>.</remarks>
-internal sealed class LeaseTimers(TimeProvider time)
+internal sealed class LeaseTimers(TimeProvider time, LeaseMetrics metrics)
 {
     /// <summary>A longer time in which nobody looked is a pause: leases do not age in it.</summary>
     public static readonly TimeSpan LongestUnseen = TimeSpan.FromSeconds(1);
@@ -60,7 +60,7 @@ internal sealed class LeaseTimers(TimeProvider time)
         var lease = new Lease(id, ttlSeconds) { Deadline = DeadlineOf(ttlSeconds) };
         _leases[id] = lease;
         _queue.Enqueue(lease, lease.Deadline);
-        LeaseMetrics.Live.Add(1);
+        metrics.Live.Add(1);
     }
 
     /// <summary>Forgets a lease, unless it is gone already.</summary>
@@ -70,7 +70,7 @@ internal sealed class LeaseTimers(TimeProvider time)
         {
             _leases.Remove(lease.Id);
             lease.IsGone = true;
-            LeaseMetrics.Live.Add(-1);
+            metrics.Live.Add(-1);
             if (_queue.Count > 2 * (_leases.Count + MostGone))
             {
                 // Else those that were revoked early stay until their time would have been over.

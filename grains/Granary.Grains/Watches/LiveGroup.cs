@@ -6,7 +6,7 @@ namespace Granary.Grains.Watches;
 
 /// <summary>The watchers that are told of each commit as it comes, by what they watch.</summary>
 /// <param name="fallBehind">Told of a watcher whose client has no room, and of the revision that it goes without.</param>
-internal sealed class LiveGroup(Action<Watcher, long> fallBehind)
+internal sealed class LiveGroup(Action<Watcher, long> fallBehind, WatchMetrics metrics)
 {
     private readonly KeyRangeIndex<List<Watcher>> _watchers = new();
     private readonly List<List<Watcher>> _matches = [];
@@ -134,7 +134,7 @@ internal sealed class LiveGroup(Action<Watcher, long> fallBehind)
         if (watcher.Stream.Outlet.TryOffer(new OutgoingResponse(response, size, watcher.MayFragment, commit.TraceParent)))
         {
             watcher.IsQuiet = false;
-            WatchMetrics.Events.Add(response.Events.Count);
+            metrics.Events.Add(response.Events.Count);
         }
         else
         {

@@ -29,14 +29,17 @@ internal sealed class WatchHub
     private readonly HashSet<Watcher> _owed = [];
 
     private readonly int _changesPerPass;
+    private readonly WatchMetrics _metrics;
 
     /// <param name="position">The last revision that counts as delivered.</param>
+    /// <param name="metrics">The server's watch metrics.</param>
     /// <param name="changesPerPass">How many changes one pass over history looks at.</param>
-    public WatchHub(long position, int changesPerPass = 8192)
+    public WatchHub(long position, WatchMetrics metrics, int changesPerPass = 8192)
     {
         Position = position;
+        _metrics = metrics;
         _changesPerPass = changesPerPass;
-        _live = new LiveGroup(FallBehind);
+        _live = new LiveGroup(FallBehind, metrics);
         _progress = new ProgressReports(_streams);
     }
 
@@ -62,7 +65,7 @@ internal sealed class WatchHub
         stream.Reply(new WatchResponse { WatchId = id!.Value, Created = true }, storeRevision);
         var watcher = new Watcher(stream, id.Value, keys, request, request.StartRevision == 0 ? storeRevision + 1 : request.StartRevision);
         stream.Watchers.Add(watcher.Id, watcher);
-        WatchMetrics.Watchers.Add(1);
+        _metrics.Watchers.Add(1);
         JoinOrWait(watcher);
     }
 
@@ -118,7 +121,7 @@ internal sealed class WatchHub
 
         if (commit.Revision > Position + 1)
         {
-            WatchMetrics.Gaps.Add(commit.Revision - Position - 1);
+            _metrics.Gaps.Add(commit.Revision - Position - 1);
             LeaveGapTo(commit.Revision);
         }
 
@@ -138,7 +141,7 @@ internal sealed class WatchHub
     /// <summary>The stream delivers nothing although there is something: all who watch are caught up from history instead.</summary>
     public void GoOnWithoutStream(long storeRevision)
     {
-        WatchMetrics.Gaps.Add(storeRevision - Position);
+        _metrics.Gaps.Add(storeRevision - Position);
         LeaveGapTo(storeRevision + 1);
         Position = storeRevision;
         _progress.TellDue(Position);
@@ -197,7 +200,7 @@ internal sealed class WatchHub
                 }
 
                 watcher.IsQuiet = false;
-                WatchMetrics.Events.Add(response.Events.Count);
+                _metrics.Events.Add(response.Events.Count);
                 if (watcher.IsInFragments && !response.Fragment)
                 {
                     // The others of the stream had to wait for its last fragment.
@@ -281,24 +284,24 @@ internal sealed class WatchHub
         }
     }
 
-    private static void Count(Watcher watcher, int one)
+    private void Count(Watcher watcher, int one)
     {
         if (watcher.State is WatcherState.Unsynced or WatcherState.Stalled)
         {
             watcher.Stream.Behind += one;
-            WatchMetrics.Behind.Add(one);
+            _metrics.Behind.Add(one);
         }
 
         switch (watcher.State)
         {
             case WatcherState.Synced:
-                WatchMetrics.Synced.Add(one);
+                _metrics.Synced.Add(one);
                 break;
             case WatcherState.Unsynced:
-                WatchMetrics.Unsynced.Add(one);
+                _metrics.Unsynced.Add(one);
                 break;
             case WatcherState.Stalled:
-                WatchMetrics.Stalled.Add(one);
+                _metrics.Stalled.Add(one);
                 break;
         }
     }
@@ -320,13 +323,13 @@ internal sealed class WatchHub
             Resume(watcher.Stream);
         }
 
-        WatchMetrics.Watchers.Add(-1);
+        _metrics.Watchers.Add(-1);
     }
 
     // The id is free at once, and progress no longer waits for it; etcd keeps both until the client reacts.
     private void CancelCompacted(Watcher watcher, long compactedRevision)
     {
-        WatchMetrics.Compacted.Add(1);
+        _metrics.Compacted.Add(1);
         Drop(watcher, new WatchResponse { WatchId = watcher.Id, Canceled = true, CompactRevision = compactedRevision }, 0);
     }
 
@@ -340,7 +343,7 @@ internal sealed class WatchHub
 
         watcher.Place = new EventPlace(next);
         Move(watcher, WatcherState.Stalled);
-        WatchMetrics.FellBehind.Add(1);
+        _metrics.FellBehind.Add(1);
     }
 
     private void Resume(WatchStream stream)

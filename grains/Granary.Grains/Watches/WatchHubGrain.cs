@@ -16,7 +16,14 @@ namespace Granary.Grains.Watches;
 /// <summary>Runs this silo's <see cref="WatchHub"/>: feeds it with the stream of commits and with the requests of watch streams, one at a time.</summary>
 [Reentrant, KeepAlive, SiloPlacement, GrainDirectory(HomeDirectory.OfSilos), ImplicitStreamSubscription(CommitStream.WatchNamespace)]
 internal sealed partial class WatchHubGrain(
-    Replica replica, ILeadership leadership, WatchStreams streams, HistoryHold hold, WatchDemand demand, ILocalSiloDetails silo, ILogger<WatchHubGrain> logger)
+    Replica replica,
+    ILeadership leadership,
+    WatchStreams streams,
+    HistoryHold hold,
+    WatchDemand demand,
+    ILocalSiloDetails silo,
+    WatchMetrics metrics,
+    ILogger<WatchHubGrain> logger)
     : Grain, IWatchHubGrain, IAsyncBatchObserver<Commit>
 {
     private static readonly TimeSpan CheckInterval = TimeSpan.FromSeconds(1);
@@ -25,7 +32,7 @@ internal sealed partial class WatchHubGrain(
     // So often no leader must be found before streams that require one end.
     private const int ChecksWithoutLeader = 3;
 
-    private readonly WatchHub _hub = new(replica.State.Revision);
+    private readonly WatchHub _hub = new(replica.State.Revision, metrics);
     private Task _catchUp = Task.CompletedTask;
     private bool _isDeactivated;
     private int _checksWithoutLeader;

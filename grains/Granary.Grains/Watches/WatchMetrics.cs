@@ -4,37 +4,40 @@ using Granary.Grains.KeyRanges;
 namespace Granary.Grains.Watches;
 
 /// <summary>What the watch hub measures.</summary>
-internal static class WatchMetrics
+public sealed class WatchMetrics
 {
-    private static readonly Meter Meter = new(KeyRangeMetrics.MeterName);
+    public WatchMetrics(IMeterFactory meters)
+    {
+        var meter = meters.Create(KeyRangeMetrics.MeterName);
+        Streams = meter.CreateUpDownCounter<int>("granary.watch.streams", description: "Watch streams that are open.");
+        Watchers = meter.CreateUpDownCounter<int>("granary.watch.watchers", description: "Watchers, whatever their state.");
+        Behind = meter.CreateUpDownCounter<int>("granary.watch.watchers.behind", description: "Watchers that are not in the live group.");
+        Synced = meter.CreateUpDownCounter<int>("granary.watch.watchers.synced", description: "Watchers that get events as they are committed.");
+        Unsynced = meter.CreateUpDownCounter<int>("granary.watch.watchers.unsynced", description: "Watchers that are being caught up from history.");
+        Stalled = meter.CreateUpDownCounter<int>("granary.watch.watchers.stalled", description: "Watchers behind whose client does not read.");
+        Events = meter.CreateCounter<long>("granary.watch.events", description: "Events handed to watchers.");
+        FellBehind = meter.CreateCounter<int>("granary.watch.fell_behind", description: "Times that a watcher left the live group because its client did not read.");
+        Compacted = meter.CreateCounter<int>("granary.watch.compacted", description: "Watchers that were canceled because what they needed next was compacted.");
+        Gaps = meter.CreateCounter<long>("granary.watch.gaps", description: "Revisions that the stream did not deliver and that were read from history.");
+    }
 
-    public static readonly UpDownCounter<int> Streams =
-        Meter.CreateUpDownCounter<int>("granary.watch.streams", description: "Watch streams that are open.");
+    internal UpDownCounter<int> Streams { get; }
 
-    public static readonly UpDownCounter<int> Watchers =
-        Meter.CreateUpDownCounter<int>("granary.watch.watchers", description: "Watchers, whatever their state.");
+    internal UpDownCounter<int> Watchers { get; }
 
-    public static readonly UpDownCounter<int> Behind =
-        Meter.CreateUpDownCounter<int>("granary.watch.watchers.behind", description: "Watchers that are not in the live group.");
+    internal UpDownCounter<int> Behind { get; }
 
-    public static readonly UpDownCounter<int> Synced =
-        Meter.CreateUpDownCounter<int>("granary.watch.watchers.synced", description: "Watchers that get events as they are committed.");
+    internal UpDownCounter<int> Synced { get; }
 
-    public static readonly UpDownCounter<int> Unsynced =
-        Meter.CreateUpDownCounter<int>("granary.watch.watchers.unsynced", description: "Watchers that are being caught up from history.");
+    internal UpDownCounter<int> Unsynced { get; }
 
-    public static readonly UpDownCounter<int> Stalled =
-        Meter.CreateUpDownCounter<int>("granary.watch.watchers.stalled", description: "Watchers behind whose client does not read.");
+    internal UpDownCounter<int> Stalled { get; }
 
-    public static readonly Counter<long> Events =
-        Meter.CreateCounter<long>("granary.watch.events", description: "Events handed to watchers.");
+    internal Counter<long> Events { get; }
 
-    public static readonly Counter<int> FellBehind =
-        Meter.CreateCounter<int>("granary.watch.fell_behind", description: "Times that a watcher left the live group because its client did not read.");
+    internal Counter<int> FellBehind { get; }
 
-    public static readonly Counter<int> Compacted =
-        Meter.CreateCounter<int>("granary.watch.compacted", description: "Watchers that were canceled because what they needed next was compacted.");
+    internal Counter<int> Compacted { get; }
 
-    public static readonly Counter<long> Gaps =
-        Meter.CreateCounter<long>("granary.watch.gaps", description: "Revisions that the stream did not deliver and that were read from history.");
+    internal Counter<long> Gaps { get; }
 }

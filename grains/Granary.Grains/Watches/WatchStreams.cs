@@ -3,7 +3,7 @@ using System.Collections.Concurrent;
 namespace Granary.Grains.Watches;
 
 /// <summary>The open watch streams of this silo by their number: how the hub, which is called by messages, finds their outlets.</summary>
-public sealed class WatchStreams
+public sealed class WatchStreams(WatchMetrics metrics)
 {
     private readonly ConcurrentDictionary<long, WatchOutlet> _outlets = new();
     private long _last;
@@ -22,7 +22,7 @@ public sealed class WatchStreams
     {
         var stream = Interlocked.Increment(ref _last);
         _outlets[stream] = outlet;
-        WatchMetrics.Streams.Add(1);
+        metrics.Streams.Add(1);
         return stream;
     }
 
@@ -30,7 +30,7 @@ public sealed class WatchStreams
     {
         if (_outlets.TryRemove(stream, out _))
         {
-            WatchMetrics.Streams.Add(-1);
+            metrics.Streams.Add(-1);
         }
     }
 

@@ -26,7 +26,8 @@ public sealed partial class CommitLog : ICommitLog, IDisposable
     private readonly LogRoom _room;
     private readonly GroupCommit _groups;
     private readonly CancellationTokenRegistration _ownLoss;
-    private readonly WaitingRecords _waiting = new();
+    private readonly WaitingRecords _waiting;
+    private readonly CommitLogMetrics _metrics;
     private readonly ReplicaFlush _replicaFlush;
     private readonly TaskCompletionSource _failed = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private readonly bool _flushesAtClose;
@@ -38,6 +39,8 @@ public sealed partial class CommitLog : ICommitLog, IDisposable
         _records = records;
         _replica = replica;
         _logger = logger;
+        _metrics = options.Metrics;
+        _waiting = new WaitingRecords(_metrics);
         _replicaFlush = new ReplicaFlush(records, replica, options.MaxReplayBytes, logger);
         _room = new LogRoom(records, _replicaFlush, options.Room, logger);
         _groups = new GroupCommit(records, replica, _replicaFlush, _room, options);
@@ -183,7 +186,7 @@ public sealed partial class CommitLog : ICommitLog, IDisposable
                 FailForGood(group, exception);
             }
 
-            CommitLogMetrics.Pending.Add(-group.Count);
+            _metrics.Pending.Add(-group.Count);
             group.Clear();
         }
     }
@@ -223,7 +226,7 @@ public sealed partial class CommitLog : ICommitLog, IDisposable
 
         var unwritten = _waiting.Refuse(_records.Lost.IsCancellationRequested ? EtcdError.LeaderChanged : EtcdError.Stopped);
         _failed.TrySetResult();
-        CommitLogMetrics.FailedRecords.Add(group.Count + unwritten);
+        _metrics.FailedRecords.Add(group.Count + unwritten);
     }
 
     private static partial class Log

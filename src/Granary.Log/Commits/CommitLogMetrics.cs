@@ -3,35 +3,46 @@ using System.Diagnostics.Metrics;
 
 namespace Granary.Log.Commits;
 
-/// <summary>The names under which the log measures and traces.</summary>
-public static class CommitLogMetrics
+/// <summary>The metrics of one commit log, and the source of its spans.</summary>
+public sealed class CommitLogMetrics
 {
     public const string Name = "Granary.Log";
 
     internal static readonly ActivitySource Source = new(Name);
 
-    private static readonly Meter Meter = new(Name);
+    public CommitLogMetrics(IMeterFactory meters)
+    {
+        var meter = meters.Create(Name);
+        Write = meter.CreateHistogram<double>(
+            "granary.log.write.duration", "s", "Time to give a group of records their places and stage them.");
+        Flush = meter.CreateHistogram<double>(
+            "granary.log.flush.duration", "s", "Time to make one group of records durable.");
+        Apply = meter.CreateHistogram<double>(
+            "granary.log.apply.duration", "s", "Time to apply one group of records to the replica and make it visible.");
+        GroupCommits = meter.CreateHistogram<int>(
+            "granary.log.group.commits", description: "Commits that shared one flush.");
+        Bytes = meter.CreateCounter<long>("granary.log.bytes", "By", "Bytes of records that went into the log.");
+        SlowGroups = meter.CreateCounter<int>(
+            "granary.log.groups.slow", description: "Groups that took more than 100 ms to be durable and applied.");
+        FailedRecords = meter.CreateCounter<int>(
+            "granary.log.records.failed", description: "Records that were not written, or nobody knows.");
+        Pending = meter.CreateUpDownCounter<int>(
+            "granary.log.records.pending", description: "Records that wait for their group, or for its flush.");
+    }
 
-    internal static readonly Histogram<double> Write = Meter.CreateHistogram<double>(
-        "granary.log.write.duration", "s", "Time to give a group of records their places and stage them.");
+    internal Histogram<double> Write { get; }
 
-    internal static readonly Histogram<double> Flush = Meter.CreateHistogram<double>(
-        "granary.log.flush.duration", "s", "Time to make one group of records durable.");
+    internal Histogram<double> Flush { get; }
 
-    internal static readonly Histogram<double> Apply = Meter.CreateHistogram<double>(
-        "granary.log.apply.duration", "s", "Time to apply one group of records to the replica and make it visible.");
+    internal Histogram<double> Apply { get; }
 
-    internal static readonly Histogram<int> GroupCommits = Meter.CreateHistogram<int>(
-        "granary.log.group.commits", description: "Commits that shared one flush.");
+    internal Histogram<int> GroupCommits { get; }
 
-    internal static readonly Counter<long> Bytes = Meter.CreateCounter<long>("granary.log.bytes", "By", "Bytes of records that went into the log.");
+    internal Counter<long> Bytes { get; }
 
-    internal static readonly Counter<int> SlowGroups = Meter.CreateCounter<int>(
-        "granary.log.groups.slow", description: "Groups that took more than 100 ms to be durable and applied.");
+    internal Counter<int> SlowGroups { get; }
 
-    internal static readonly Counter<int> FailedRecords = Meter.CreateCounter<int>(
-        "granary.log.records.failed", description: "Records that were not written, or nobody knows.");
+    internal Counter<int> FailedRecords { get; }
 
-    internal static readonly UpDownCounter<int> Pending = Meter.CreateUpDownCounter<int>(
-        "granary.log.records.pending", description: "Records that wait for their group, or for its flush.");
+    internal UpDownCounter<int> Pending { get; }
 }

@@ -1,4 +1,5 @@
 using Granary.Mvcc.Keys;
+using Granary.Storage.Replicas;
 
 namespace Granary.Log.Commits;
 
@@ -19,4 +20,7 @@ public sealed record CommitLogOptions
 
     /// <summary>Tells what the disk has room for; null where there is none to fill.</summary>
     public Func<DiskRoom>? Room { get; init; }
+
+    /// <summary>The server's log metrics, which continue across terms.</summary>
+    public CommitLogMetrics Metrics { get; init; } = new(NullMeterFactory.Instance);
 }

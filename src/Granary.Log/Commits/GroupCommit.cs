@@ -20,6 +20,7 @@ internal sealed class GroupCommit
     private readonly Replica _replica;
     private readonly ReplicaFlush _replicaFlush;
     private readonly LogRoom _room;
+    private readonly CommitLogMetrics _metrics;
     private readonly ByteWriter _encoded = new();
     private readonly Sequencer _sequencer;
 
@@ -30,6 +31,7 @@ internal sealed class GroupCommit
         _replica = replica;
         _replicaFlush = replicaFlush;
         _room = room;
+        _metrics = options.Metrics;
         BeginTerm(options);
         _sequencer = new Sequencer(replica.State);
     }
@@ -48,19 +50,19 @@ internal sealed class GroupCommit
         }
 
         var start = Stopwatch.GetTimestamp();
-        CommitLogMetrics.Write.Record(Stopwatch.GetElapsedTime(begin, start).TotalSeconds);
+        _metrics.Write.Record(Stopwatch.GetElapsedTime(begin, start).TotalSeconds);
         _records.Flush();
         var flushed = Stopwatch.GetTimestamp();
-        CommitLogMetrics.Flush.Record(Stopwatch.GetElapsedTime(start, flushed).TotalSeconds);
-        CommitLogMetrics.GroupCommits.Record(commits);
-        CommitLogMetrics.Bytes.Add(bytes);
+        _metrics.Flush.Record(Stopwatch.GetElapsedTime(start, flushed).TotalSeconds);
+        _metrics.GroupCommits.Record(commits);
+        _metrics.Bytes.Add(bytes);
         _room.Suffices();
 
         Apply(group, span);
-        CommitLogMetrics.Apply.Record(Stopwatch.GetElapsedTime(flushed).TotalSeconds);
+        _metrics.Apply.Record(Stopwatch.GetElapsedTime(flushed).TotalSeconds);
         if (Stopwatch.GetElapsedTime(begin) > Slow)
         {
-            CommitLogMetrics.SlowGroups.Add(1);
+            _metrics.SlowGroups.Add(1);
         }
 
         span?.SetTag("granary.revision", _sequencer.LastRevision);

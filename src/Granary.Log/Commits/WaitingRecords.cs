@@ -3,7 +3,7 @@ using Granary.Mvcc.Errors;
 namespace Granary.Log.Commits;
 
 /// <summary>Records on their way into the log: anybody hands one over, and the log's thread takes all that wait at once.</summary>
-internal sealed class WaitingRecords
+internal sealed class WaitingRecords(CommitLogMetrics metrics)
 {
     // Held to hand a record over; the log's thread waits on it.
     private readonly object _gate = new();
@@ -20,7 +20,7 @@ internal sealed class WaitingRecords
             {
                 _records.Add(record);
                 Monitor.Pulse(_gate);
-                CommitLogMetrics.Pending.Add(1);
+                metrics.Pending.Add(1);
                 return;
             }
         }
@@ -110,7 +110,7 @@ internal sealed class WaitingRecords
             record.Fail(new EtcdException(error));
         }
 
-        CommitLogMetrics.Pending.Add(-refused.Count);
+        metrics.Pending.Add(-refused.Count);
         return refused.Count;
     }
 }

@@ -1,5 +1,3 @@
-using System.Diagnostics.Metrics;
-using Granary.Grains.KeyRanges;
 using Granary.Grains.Leases;
 using Granary.Grains.Tracing;
 using Granary.Mvcc.Auth;
@@ -10,15 +8,12 @@ using Grpc.Core;
 namespace Granary.Server.Facade;
 
 /// <summary>One LeaseKeepAlive rpc: whatever requests have come meanwhile go to their grains together; answers keep the order of the requests.</summary>
-internal sealed class KeepAliveCall(Func<Caller> findCaller, GrainRouter router, Leading leading, Member member)
+internal sealed class KeepAliveCall(Func<Caller> findCaller, GrainRouter router, Leading leading, Member member, LeaseMetrics metrics)
 {
     private const int MaxBatch = 1024;
 
     private static readonly WriteOptions Flushed = new();
     private static readonly WriteOptions Unflushed = new(WriteFlags.BufferHint);
-
-    private static readonly UpDownCounter<int> Streams = new Meter(KeyRangeMetrics.MeterName).CreateUpDownCounter<int>(
-        "granary.leases.keepalive.streams", description: "Streams on which clients keep leases alive.");
 
     private static readonly Task<LeaseRenewals> NoneAsked = Task.FromResult(new LeaseRenewals(0, []));
 
@@ -28,7 +23,7 @@ internal sealed class KeepAliveCall(Func<Caller> findCaller, GrainRouter router,
     public async Task Run(
         IAsyncStreamReader<LeaseKeepAliveRequest> requests, IServerStreamWriter<LeaseKeepAliveResponse> responses, CancellationTokenSource ended)
     {
-        Streams.Add(1);
+        metrics.KeepAliveStreams.Add(1);
         var next = requests.MoveNext(ended.Token);
         try
         {
@@ -50,7 +45,7 @@ internal sealed class KeepAliveCall(Func<Caller> findCaller, GrainRouter router,
         {
             await ended.CancelAsync();
             await ((Task)next).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-            Streams.Add(-1);
+            metrics.KeepAliveStreams.Add(-1);
         }
     }
 

@@ -13,7 +13,16 @@ namespace Granary.Server.Facade;
 
 /// <summary>The Lease service: finds the slot of a lease, calls its grain, completes the answer.</summary>
 internal sealed class LeaseService(
-    Callers callers, GrainRouter router, Keyspace keyspace, Leading leading, AnswerBudget budget, Member member, Quota quota, LastingCalls lasting, CallErrors errors)
+    Callers callers,
+    GrainRouter router,
+    Keyspace keyspace,
+    Leading leading,
+    AnswerBudget budget,
+    Member member,
+    Quota quota,
+    LastingCalls lasting,
+    CallErrors errors,
+    LeaseMetrics metrics)
     : Lease.LeaseBase
 {
     private const long MaxTtlSeconds = 9_000_000_000;
@@ -61,7 +70,7 @@ internal sealed class LeaseService(
         try
         {
             using var ended = lasting.Begin(context);
-            await new KeepAliveCall(() => callers.Of(context), router, leading, member).Run(requestStream.Metered(context), responseStream.Metered(context), ended);
+            await new KeepAliveCall(() => callers.Of(context), router, leading, member, metrics).Run(requestStream.Metered(context), responseStream.Metered(context), ended);
         }
         catch (Exception exception) when (CallErrors.IsDeparture(exception, context))
         {

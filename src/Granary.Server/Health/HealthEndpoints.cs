@@ -7,7 +7,7 @@ using Microsoft.Extensions.Primitives;
 namespace Granary.Server.Health;
 
 /// <summary>Serves /health, /livez and /readyz, and each check of the latter two as a path of its own.</summary>
-internal sealed class HealthEndpoints(HealthProbe probe)
+internal sealed class HealthEndpoints(HealthProbe probe, HealthMetrics metrics)
 {
     private const string Live = "/livez";
     private const string Ready = "/readyz";
@@ -37,7 +37,7 @@ internal sealed class HealthEndpoints(HealthProbe probe)
 
         var query = context.Request.Query;
         var reason = await Reason(query["exclude"], query["serializable"] == "true", context.RequestAborted);
-        HealthMetrics.Count(reason is null);
+        metrics.Count(reason is null);
         if (reason is null)
         {
             await PlainText.Write(context, """{"health":"true","reason":""}""");
@@ -67,7 +67,7 @@ internal sealed class HealthEndpoints(HealthProbe probe)
             : null;
     }
 
-    private static async Task ServeChecks(HttpContext context, string prefix, IEnumerable<HealthCheck> checks)
+    private async Task ServeChecks(HttpContext context, string prefix, IEnumerable<HealthCheck> checks)
     {
         if (!await PlainText.IsGet(context))
         {
@@ -80,7 +80,7 @@ internal sealed class HealthEndpoints(HealthProbe probe)
         foreach (var check in checks.Where(check => !excluded.Contains(check.Name)))
         {
             var error = await check.Run(context.RequestAborted);
-            HealthMetrics.Count(prefix[1..], check.Name, error is null);
+            metrics.Count(prefix[1..], check.Name, error is null);
             lines.Append(error is null ? $"[+]{check.Name} ok\n" : $"[-]{check.Name} failed: {error}\n");
             fails |= error is not null;
         }

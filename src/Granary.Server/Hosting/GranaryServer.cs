@@ -19,18 +19,18 @@ internal sealed partial class GranaryServer : IAsyncDisposable
     /// <summary>How long a server that is told to stop goes on with what is in flight.</summary>
     public static readonly TimeSpan ShutdownTimeout = TimeSpan.FromSeconds(10);
 
-    private readonly ILoggerFactory _loggers;
+    private readonly Diagnostics _diagnostics;
     private readonly Storage _storage;
     private readonly WebApplication _app;
     private bool _hasStarted;
     private bool _isDisposed;
 
-    private GranaryServer(ILoggerFactory loggers, Storage storage, WebApplication app)
+    private GranaryServer(Diagnostics diagnostics, Storage storage, WebApplication app)
     {
-        _loggers = loggers;
+        _diagnostics = diagnostics;
         _storage = storage;
         _app = app;
-        Failed = WhenFailed(app.Services.GetRequiredService<SiloFailure>(), ServiceFailure.When(app.Services, loggers));
+        Failed = WhenFailed(app.Services.GetRequiredService<SiloFailure>(), ServiceFailure.When(app.Services, diagnostics.Loggers));
     }
 
     public IServiceProvider Services => _app.Services;
@@ -75,19 +75,20 @@ internal sealed partial class GranaryServer : IAsyncDisposable
             PeerEndpoint.Of(options).MustBeFree();
         }
 
-        var loggers = LoggerFactory.Create(logging => LogOutput.Configure(logging, options.LogLevel, options.LogFormat));
-        var opening = Task.Run(() => OpenStorage(options, loggers, cancellationToken), cancellationToken);
+        var diagnostics = new Diagnostics(options);
+        var loggers = diagnostics.Loggers;
+        var opening = Task.Run(() => OpenStorage(options, diagnostics, cancellationToken), cancellationToken);
         WebApplicationBuilder builder;
         Storage storage;
         try
         {
             // The two take about as long and use different parts of the machine.
-            builder = WebComposition.Prepare(options, isProgram);
+            builder = WebComposition.Prepare(options, diagnostics.Meters, isProgram);
             storage = await opening;
         }
         catch
         {
-            loggers.Dispose();
+            diagnostics.Dispose();
             throw;
         }
 
@@ -132,11 +133,11 @@ internal sealed partial class GranaryServer : IAsyncDisposable
         catch
         {
             storage.Dispose();
-            loggers.Dispose();
+            diagnostics.Dispose();
             throw;
         }
 
-        var server = new GranaryServer(loggers, storage, app);
+        var server = new GranaryServer(diagnostics, storage, app);
         try
         {
             await server._app.StartAsync(cancellationToken);
@@ -198,10 +199,10 @@ internal sealed partial class GranaryServer : IAsyncDisposable
             _storage.Dispose();
             if (_hasStarted && !failed)
             {
-                Log.Stopped(_loggers.CreateLogger("Granary"));
+                Log.Stopped(_diagnostics.Loggers.CreateLogger("Granary"));
             }
 
-            _loggers.Dispose();
+            _diagnostics.Dispose();
         }
     }
 
@@ -222,11 +223,11 @@ internal sealed partial class GranaryServer : IAsyncDisposable
         : AutoCertificate.Use(options.Tls, DataDirectory.CertificatesIn(options.EffectiveDataDirectory), options.AllListenUrls);
 
     private static async Task<Storage> OpenStorage(
-        ServerOptions options, ILoggerFactory loggers, CancellationToken cancellationToken)
+        ServerOptions options, Diagnostics diagnostics, CancellationToken cancellationToken)
     {
         try
         {
-            return await Storage.Open(options, loggers, cancellationToken);
+            return await Storage.Open(options, diagnostics.Loggers, diagnostics.Meters, cancellationToken);
         }
         catch (Exception exception) when (exception is not (SettingsException or OperationCanceledException))
         {

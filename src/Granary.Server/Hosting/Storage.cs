@@ -1,3 +1,4 @@
+using System.Diagnostics.Metrics;
 using Google.Protobuf;
 using Granary.Log.Commits;
 using Granary.Log.Engines;
@@ -72,13 +73,18 @@ internal sealed partial class Storage : IDisposable
 
     /// <param name="options">Where it is.</param>
     /// <param name="loggers">For all parts.</param>
+    /// <param name="meters">The source of the meters of replica and log.</param>
     /// <param name="cancellationToken">Gives up.</param>
-    public static async Task<Storage> Open(ServerOptions options, ILoggerFactory loggers, CancellationToken cancellationToken)
+    public static async Task<Storage> Open(ServerOptions options, ILoggerFactory loggers, IMeterFactory meters, CancellationToken cancellationToken)
     {
-        var logOptions = new CommitLogOptions { InitialRanges = RangeMap.SplitAt(options.InitialRangeSplits.Select(ByteString.CopyFromUtf8)) };
+        var logOptions = new CommitLogOptions
+        {
+            InitialRanges = RangeMap.SplitAt(options.InitialRangeSplits.Select(ByteString.CopyFromUtf8)),
+            Metrics = new CommitLogMetrics(meters),
+        };
         if (options.Engine == Engine.Memory)
         {
-            var inMemory = new Replica(new MemoryStore());
+            var inMemory = new Replica(new MemoryStore(), meters: meters);
             return new Storage(
                 inMemory,
                 CommitLog.Open(new MemoryRecordLog(), inMemory, logOptions, loggers.CreateLogger<CommitLog>()),
@@ -89,14 +95,14 @@ internal sealed partial class Storage : IDisposable
         var directory = DataDirectory.Open(options.EffectiveDataDirectory);
         if (options.Engine == Engine.Embedded)
         {
-            return await OpenOwn(options, directory, logOptions, loggers, cancellationToken);
+            return await OpenOwn(options, directory, logOptions, loggers, meters, cancellationToken);
         }
 
         for (var anew = false; ; anew = true)
         {
             try
             {
-                return await OpenShared(options, directory, anew, logOptions, loggers, cancellationToken);
+                return await OpenShared(options, directory, anew, logOptions, loggers, meters, cancellationToken);
             }
             catch (PostgresBehindException exception)
             {
@@ -112,7 +118,7 @@ internal sealed partial class Storage : IDisposable
 
     /// <summary>A store and a log that are this process's alone.</summary>
     private static async Task<Storage> OpenOwn(
-        ServerOptions options, DataDirectory directory, CommitLogOptions logOptions, ILoggerFactory loggers, CancellationToken cancellationToken)
+        ServerOptions options, DataDirectory directory, CommitLogOptions logOptions, ILoggerFactory loggers, IMeterFactory meters, CancellationToken cancellationToken)
     {
         if (directory.SharesLog)
         {
@@ -130,7 +136,7 @@ internal sealed partial class Storage : IDisposable
         {
             held = DirectoryLock.Take(directory.Path);
             store = new RocksStore(StoreOptions(options, directory));
-            (replica, var space) = ReplicaOn(store, options, directory, loggers);
+            (replica, var space) = ReplicaOn(store, options, directory, loggers, meters);
             verification = Verify(store, cancellationToken);
             var replay = new Replaying(replica);
             records = SegmentLog.Open(
@@ -157,13 +163,14 @@ internal sealed partial class Storage : IDisposable
     }
 
     /// <summary>The replica that writes a store from now on, and what knows the room on its disk.</summary>
-    private static (Replica Replica, DiskSpace Space) ReplicaOn(RocksStore store, ServerOptions options, DataDirectory directory, ILoggerFactory loggers)
+    private static (Replica Replica, DiskSpace Space) ReplicaOn(
+        RocksStore store, ServerOptions options, DataDirectory directory, ILoggerFactory loggers, IMeterFactory meters)
     {
         var lagging = new LaggingStore(store, StoreOptions(options, directory).TableBytes);
         try
         {
             var space = new DiskSpace(directory.Path, lagging, TimeProvider.System, loggers.CreateLogger<DiskSpace>());
-            var replica = new Replica(lagging) { HasRoomForHistory = () => space.Room() != DiskRoom.Compactions };
+            var replica = new Replica(lagging, meters: meters) { HasRoomForHistory = () => space.Room() != DiskRoom.Compactions };
             lagging.OnDrained = replica.Refresh;
             return (replica, space);
         }
@@ -186,7 +193,7 @@ internal sealed partial class Storage : IDisposable
 
     /// <summary>A store of this process, and the log in a database, all of whose records the store has then.</summary>
     private static async Task<Storage> OpenShared(
-        ServerOptions options, DataDirectory directory, bool anew, CommitLogOptions logOptions, ILoggerFactory loggers, CancellationToken cancellationToken)
+        ServerOptions options, DataDirectory directory, bool anew, CommitLogOptions logOptions, ILoggerFactory loggers, IMeterFactory meters, CancellationToken cancellationToken)
     {
         if (directory.HasLog)
         {
@@ -207,7 +214,7 @@ internal sealed partial class Storage : IDisposable
             store = new RocksStore(StoreOptions(options, directory));
             PostgresStart.Seed(database, store, anew, logger, cancellationToken);
             directory.MarkSharedLog();
-            (replica, var space) = ReplicaOn(store, options, directory, loggers);
+            (replica, var space) = ReplicaOn(store, options, directory, loggers, meters);
             verification = Verify(store, cancellationToken);
             await verification;
             var stopping = new CancellationTokenSource();

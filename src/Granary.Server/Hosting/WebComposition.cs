@@ -23,7 +23,7 @@ namespace Granary.Server.Hosting;
 internal static class WebComposition
 {
     /// <summary>All that needs no storage yet.</summary>
-    public static WebApplicationBuilder Prepare(ServerOptions options, bool isProgram)
+    public static WebApplicationBuilder Prepare(ServerOptions options, IMeterFactory meters, bool isProgram)
     {
         var builder = WebApplication.CreateEmptyBuilder(new WebApplicationOptions { ApplicationName = "granary" });
 
@@ -41,7 +41,7 @@ internal static class WebComposition
         builder.Services.Configure<HostOptions>(host => host.ShutdownTimeout = GranaryServer.ShutdownTimeout);
 
         // Before the silo, so that what its grains count when they come up is counted.
-        builder.Services.AddGranaryMetrics();
+        builder.Services.AddGranaryMetrics(meters);
         builder.UseOrleans(silo => silo.UseGranary(options));
         if (options.Engine == Engine.Postgres)
         {
@@ -51,7 +51,7 @@ internal static class WebComposition
         }
 
         builder.Services.AddSingleton(options);
-        builder.Services.AddSingleton(provider => new RpcMetrics(EtcdServices.All, provider.GetRequiredService<IMeterFactory>(), options.ExtensiveMetrics));
+        builder.Services.AddSingleton(_ => new RpcMetrics(EtcdServices.All, meters, options.ExtensiveMetrics));
         builder.Services.AddSingleton<ClientTraffic>();
         builder.Services.AddSingleton(new ConnectionBound(options.MaxConnections, ConnectionBound.MostStrangers));
         builder.Services.AddHostedService<MemoryReturn>();
@@ -71,6 +71,7 @@ internal static class WebComposition
         }
 
         builder.Services.AddSingleton<HealthProbe>();
+        builder.Services.AddSingleton<HealthMetrics>();
         builder.Services.AddSingleton<HealthEndpoints>();
         builder.Services.AddSingleton(static _ => new GatewayRoutes(EtcdServices.All));
         builder.Services.AddSingleton(new Passwords(options.BcryptCost));

@@ -1,6 +1,7 @@
 using System.Diagnostics.Metrics;
-using System.Runtime.CompilerServices;
 using Granary.Grains.KeyRanges;
+using Granary.Grains.Leases;
+using Granary.Grains.Watches;
 using Granary.Log.Commits;
 using Granary.Server.Health;
 using Granary.Storage.Replicas;
@@ -22,9 +23,16 @@ internal static class MetricsExtensions
     private const int MostSeries = 100;
     private const int MostSeriesOfOthers = 500;
 
-    public static void AddGranaryMetrics(this IServiceCollection services)
+    /// <summary>Exports the meters of one server. Other servers in the process have factories of their own, whose meters are dropped here.</summary>
+    /// <param name="services">The server's services.</param>
+    /// <param name="meters">The server's meter factory. The caller disposes of it.</param>
+    public static void AddGranaryMetrics(this IServiceCollection services, IMeterFactory meters)
     {
-        services.AddMetrics();
+        // A meter without a scope, such as the runtime's, describes the whole process.
+        bool IsOfAnotherHost(Instrument instrument) => instrument.Meter.Scope is { } scope && scope != meters;
+        bool IsOurs(Instrument instrument) => IsGranary(instrument, meters);
+
+        services.AddSingleton(meters).AddMetrics();
         services.AddSingleton<ServerInstruments>();
         services.AddSingleton<ProcessInstruments>();
         services.AddOpenTelemetry().WithMetrics(metrics =>
@@ -35,7 +43,7 @@ internal static class MetricsExtensions
                     RpcMetrics.MeterName, ServerInstruments.MeterName, ProcessInstruments.MeterName)
                 .AddMeter("Microsoft.Orleans", "System.Runtime", "Microsoft.AspNetCore.Server.Kestrel")
                 .SetMaxMetricStreams(2000)
-                .AddView(static instrument =>
+                .AddView(instrument =>
                     IsOurs(instrument) && instrument.Unit != Milliseconds ? Named(instrument, instrument.Name, EtcdNames.BoundsOf(instrument.Unit)) : null);
             for (var i = 0; i < EtcdNames.MostNames; i++)
             {
@@ -45,8 +53,9 @@ internal static class MetricsExtensions
                     : null);
             }
 
-            metrics.AddView(static instrument =>
-                IsOurs(instrument) || instrument.Meter.Name == RpcMetrics.MeterName ? null
+            metrics.AddView(instrument =>
+                IsOfAnotherHost(instrument) ? MetricStreamConfiguration.Drop
+                : IsOurs(instrument) || instrument.Meter.Name == RpcMetrics.MeterName ? null
                 : new MetricStreamConfiguration { CardinalityLimit = MostSeriesOfOthers });
 
             metrics.AddPrometheusExporter(prometheus =>
@@ -63,9 +72,7 @@ internal static class MetricsExtensions
     {
         app.Use(static exporter => new BareNames(exporter).Serve);
         app.UseOpenTelemetryPrometheusScrapingEndpoint(Path);
-        RuntimeHelpers.RunClassConstructor(typeof(CommitLogMetrics).TypeHandle);
-        RuntimeHelpers.RunClassConstructor(typeof(StorageMetrics).TypeHandle);
-        ShowZeros();
+        ShowZeros(app.ApplicationServices);
     }
 
     /// <summary>Gives out from now on what is read off the server and its process.</summary>
@@ -76,23 +83,28 @@ internal static class MetricsExtensions
     }
 
     /// <summary>Makes counters show from the beginning, and not only once something was counted.</summary>
-    private static void ShowZeros()
+    private static void ShowZeros(IServiceProvider services)
     {
+        // Resolving these creates their instruments.
+        services.GetRequiredService<KeyRangeMetrics>();
+        services.GetRequiredService<WatchMetrics>();
+        services.GetRequiredService<LeaseMetrics>();
+        var meters = services.GetRequiredService<IMeterFactory>();
         using var listener = new MeterListener();
-        listener.InstrumentPublished = static (instrument, _) =>
+        listener.InstrumentPublished = (instrument, _) =>
         {
-            switch (instrument)
+            switch (IsGranary(instrument, meters) ? instrument : null)
             {
-                case Counter<int> counter when IsOurs(instrument):
+                case Counter<int> counter:
                     counter.Add(0);
                     break;
-                case Counter<long> counter when IsOurs(instrument):
+                case Counter<long> counter:
                     counter.Add(0);
                     break;
-                case UpDownCounter<int> counter when IsOurs(instrument):
+                case UpDownCounter<int> counter:
                     counter.Add(0);
                     break;
-                case UpDownCounter<long> counter when IsOurs(instrument):
+                case UpDownCounter<long> counter:
                     counter.Add(0);
                     break;
             }
@@ -100,7 +112,8 @@ internal static class MetricsExtensions
         listener.Start();
     }
 
-    private static bool IsOurs(Instrument instrument) => instrument.Name.StartsWith("granary.", StringComparison.Ordinal);
+    private static bool IsGranary(Instrument instrument, IMeterFactory meters) =>
+        instrument.Meter.Scope == meters && instrument.Name.StartsWith("granary.", StringComparison.Ordinal);
 
     private static MetricStreamConfiguration Named(Instrument instrument, string name, double[] bounds) =>
         instrument.GetType().GetGenericTypeDefinition() == typeof(Histogram<>)

@@ -26,7 +26,8 @@ internal sealed partial class HistorySampler : BackgroundService
     private readonly float[] _sample = new float[History.Names.Count];
     private long _events;
 
-    public HistorySampler(Replica replica, RpcMetrics rpcs, History history, RangeRates ranges, TimeProvider time, ILogger<HistorySampler> logger)
+    public HistorySampler(
+        Replica replica, RpcMetrics rpcs, History history, RangeRates ranges, IMeterFactory meters, TimeProvider time, ILogger<HistorySampler> logger)
     {
         _replica = replica;
         _history = history;
@@ -39,7 +40,7 @@ internal sealed partial class HistorySampler : BackgroundService
         _windows = [new(read.Measure()), new([.. writes.Select(static write => write.Measure())]), new(_commits), new(_flushes)];
         _listener.InstrumentPublished = (instrument, listener) =>
         {
-            if (instrument.Name is "granary.batch.commit.duration" or "granary.log.flush.duration" or "granary.watch.events")
+            if (instrument.Meter.Scope == meters && instrument.Name is "granary.batch.commit.duration" or "granary.log.flush.duration" or "granary.watch.events")
             {
                 listener.EnableMeasurementEvents(instrument, instrument.Name == "granary.log.flush.duration" ? _flushes : _commits);
             }

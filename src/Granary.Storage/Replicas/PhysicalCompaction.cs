@@ -95,12 +95,12 @@ public sealed class PhysicalCompaction(Replica replica, int eventsPerStep)
 
         replica.Store.Write(batch);
         _position = position;
-        StorageMetrics.Compacted.Add(removed);
-        StorageMetrics.CompactionStep.Record(Stopwatch.GetElapsedTime(stepStart).TotalMilliseconds);
+        replica.Metrics.Compacted.Add(removed);
+        replica.Metrics.CompactionStep.Record(Stopwatch.GetElapsedTime(stepStart).TotalMilliseconds);
         if (done)
         {
             DoneRevision = target;
-            StorageMetrics.Compaction.Record(Stopwatch.GetElapsedTime(_start).TotalMilliseconds);
+            replica.Metrics.Compaction.Record(Stopwatch.GetElapsedTime(_start).TotalMilliseconds);
             _start = 0;
         }
 

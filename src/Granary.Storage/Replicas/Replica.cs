@@ -1,4 +1,5 @@
 using System.Diagnostics;
+using System.Diagnostics.Metrics;
 using System.Diagnostics.CodeAnalysis;
 using Google.Protobuf;
 using Granary.Mvcc.Evaluation;
@@ -55,8 +56,10 @@ public sealed partial class Replica : IDisposable
 
     /// <param name="store">Where the state is.</param>
     /// <param name="feedBytes">How much of the newest commits stays in memory for those who follow.</param>
-    public Replica(IStore store, int feedBytes = 8 << 20)
+    /// <param name="meters">The source of the replica's meter; null to publish no metrics.</param>
+    public Replica(IStore store, int feedBytes = 8 << 20, IMeterFactory? meters = null)
     {
+        Metrics = new StorageMetrics(meters ?? NullMeterFactory.Instance);
         _store = store;
         _batch = store.CreateBatch();
         _events = new EventWriter(_batch);
@@ -90,6 +93,8 @@ public sealed partial class Replica : IDisposable
     public bool HasUnpublished => !_isTorn && _state.AppliedIndex != State.AppliedIndex;
 
     public IStore Store => _store;
+
+    internal StorageMetrics Metrics { get; }
 
     /// <summary>Holds the current state until it is disposed.</summary>
     public ReplicaView View()
@@ -201,7 +206,7 @@ public sealed partial class Replica : IDisposable
     /// <summary>Gives back the space of what was deleted in some families, beside the traffic. Takes its time.</summary>
     public void Reclaim(params ReadOnlySpan<Family> families)
     {
-        StorageMetrics.RunningReclaims.Add(1);
+        Metrics.RunningReclaims.Add(1);
         var start = Stopwatch.GetTimestamp();
         try
         {
@@ -215,8 +220,8 @@ public sealed partial class Replica : IDisposable
         }
         finally
         {
-            StorageMetrics.RunningReclaims.Add(-1);
-            StorageMetrics.Reclaim.Record(Stopwatch.GetElapsedTime(start).TotalSeconds);
+            Metrics.RunningReclaims.Add(-1);
+            Metrics.Reclaim.Record(Stopwatch.GetElapsedTime(start).TotalSeconds);
         }
     }
 
@@ -284,13 +289,13 @@ public sealed partial class Replica : IDisposable
     {
         if (_puts > 0)
         {
-            StorageMetrics.Puts.Add(_puts);
-            StorageMetrics.PutBytes.Add(_putBytes);
+            Metrics.Puts.Add(_puts);
+            Metrics.PutBytes.Add(_putBytes);
         }
 
         if (_deletes > 0)
         {
-            StorageMetrics.Deletes.Add(_deletes);
+            Metrics.Deletes.Add(_deletes);
         }
 
         _puts = _putBytes = _deletes = 0;
@@ -306,7 +311,7 @@ public sealed partial class Replica : IDisposable
     private ReplicaView NewView(ReplicaState state)
     {
         Interlocked.Increment(ref _openViews);
-        return new ReplicaView(_store.Snapshot(), state, _counts, _onViewFreed);
+        return new ReplicaView(_store.Snapshot(), state, _counts, Metrics, _onViewFreed);
     }
 
     private void Apply(CommitsRecord record)

@@ -25,17 +25,20 @@ public sealed class ReplicaView : IKeyspaceView, IDisposable
     private readonly Action _onFreed;
     private int _holders = 1;
 
-    internal ReplicaView(IStoreSnapshot snapshot, ReplicaState state, KeyCounts counts, Action onFreed)
+    internal ReplicaView(IStoreSnapshot snapshot, ReplicaState state, KeyCounts counts, StorageMetrics metrics, Action onFreed)
     {
         _snapshot = snapshot;
         _counts = counts;
         _onFreed = onFreed;
         State = state;
+        Metrics = metrics;
     }
 
     public ReplicaState State { get; }
 
     internal IStoreSnapshot Snapshot => _snapshot;
+
+    internal StorageMetrics Metrics { get; }
 
     public long Revision => State.Revision;
 

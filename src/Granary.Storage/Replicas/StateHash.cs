@@ -34,7 +34,7 @@ public static class StateHash
             hash = Crc32C.Continue(hash, cursor.Read(withValue: true).ToByteArray());
         }
 
-        StorageMetrics.Hash.Record(Stopwatch.GetElapsedTime(start).TotalSeconds);
+        view.Metrics.Hash.Record(Stopwatch.GetElapsedTime(start).TotalSeconds);
         return hash;
     }
 }

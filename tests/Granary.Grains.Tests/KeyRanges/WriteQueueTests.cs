@@ -13,7 +13,7 @@ public sealed class WriteQueueTests
     {
         const int Callers = 8;
         const int Writes = 5_000;
-        var queue = new WriteQueue(Callers, 1 << 20, 1 << 10);
+        var queue = new WriteQueue(Callers, 1 << 20, 1 << 10, NoMetrics.KeyRanges);
         var answer = new InvalidOperationException("answered");
         await Task.WhenAll(Enumerable.Range(0, Callers).Select(caller => Task.Run(
             async () =>
@@ -49,7 +49,7 @@ public sealed class WriteQueueTests
     public async Task Who_leaves_while_a_write_is_committed_does_not_wait_for_that()
     {
         using var leaving = new CancellationTokenSource();
-        var queue = new WriteQueue(1, 1, 1);
+        var queue = new WriteQueue(1, 1, 1, NoMetrics.KeyRanges);
         using var write = Write(leaving.Token);
         queue.Enqueue(write);
         List<PendingWrite> batch = [];
@@ -62,5 +62,5 @@ public sealed class WriteQueueTests
         Assert.True(write.Completion.IsCanceled);
     }
 
-    private static PendingWrite Write(CancellationToken cancellationToken) => new(new PutRequest(), Caller.Server, 1, default, cancellationToken);
+    private static PendingWrite Write(CancellationToken cancellationToken) => new(new PutRequest(), Caller.Server, 1, default, NoMetrics.KeyRanges, cancellationToken);
 }

@@ -12,7 +12,7 @@ public sealed class LeaseTimersTests
         Gen.Select(Gen.Int[0, 4], Gen.Long[1, 8], Gen.Int[1, 12]).Array[1, 80].Sample(actions =>
         {
             var time = new FakeTimeProvider();
-            var timers = new LeaseTimers(time);
+            var timers = new LeaseTimers(time, NoMetrics.Leases);
             var deadlines = new Dictionary<long, DateTimeOffset>();
             var expired = new HashSet<long>();
             var paused = TimeSpan.Zero;
@@ -82,7 +82,7 @@ public sealed class LeaseTimersTests
     public void While_nobody_can_renew_no_lease_ages_and_afterwards_all_may_begin_anew()
     {
         var time = new FakeTimeProvider();
-        var timers = new LeaseTimers(time);
+        var timers = new LeaseTimers(time, NoMetrics.Leases);
         timers.Add(1, 3);
         for (var i = 0; i < 100; i++)
         {
@@ -101,7 +101,7 @@ public sealed class LeaseTimersTests
     [Fact]
     public void What_ends_an_earlier_lease_of_the_same_id_does_not_end_this_one()
     {
-        var timers = new LeaseTimers(new FakeTimeProvider());
+        var timers = new LeaseTimers(new FakeTimeProvider(), NoMetrics.Leases);
         timers.Add(1, 3);
         var earlier = timers.Find(1);
         timers.Add(1, 5);
@@ -113,7 +113,7 @@ public sealed class LeaseTimersTests
     public void A_lease_of_the_longest_time_there_is_does_not_wrap_around()
     {
         var time = new FakeTimeProvider();
-        var timers = new LeaseTimers(time);
+        var timers = new LeaseTimers(time, NoMetrics.Leases);
         timers.Add(1, 9_000_000_000);
         time.Advance(LeaseTimers.LongestUnseen);
         Assert.Null(timers.TakeExpired());

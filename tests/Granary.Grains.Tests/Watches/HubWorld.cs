@@ -21,7 +21,7 @@ internal sealed class HubWorld : IDisposable
     public HubWorld(int listedDeletions = int.MaxValue - 1, int changesPerPass = 4)
     {
         _store = new ReplicatedModel(listedDeletions);
-        _hub = new WatchHub(position: 1, changesPerPass);
+        _hub = new WatchHub(position: 1, NoMetrics.Watches, changesPerPass);
         _store.Replica.MayRemove = _hold.TryRemove;
         _compaction = new PhysicalCompaction(_store.Replica, 2);
         NotePosition();

@@ -14,7 +14,7 @@ public sealed class WatcherMemoryTests
     public void An_idle_watcher_takes_less_than_a_KiB_in_the_hub()
     {
         const int Watchers = 10_000;
-        var hub = new WatchHub(position: 1);
+        var hub = new WatchHub(position: 1, NoMetrics.Watches);
         var outlet = new WatchOutlet(1 << 20, requiresLeader: false);
         var before = GC.GetTotalMemory(forceFullCollection: true);
         for (var i = 0; i < Watchers; i++)

@@ -3,7 +3,6 @@ using Granary.Testing;
 namespace Granary.Server.Tests.Native;
 
 /// <summary>A native server has the code of all that Orleans makes while it runs.</summary>
-[Collection("one server at a time")]
 public sealed class NativeRootsTests
 {
     private const string Writing = "GRANARY_WRITE_ROOTS";
