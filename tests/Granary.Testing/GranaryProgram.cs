@@ -12,7 +12,7 @@ public static class GranaryProgram
     public static string OnRuntime =>
         Existing(typeof(GranaryProgram).Assembly.GetCustomAttributes<AssemblyMetadataAttribute>().Single(static data => data.Key == "GranaryServer").Value!);
 
-    /// <summary>The one that <see cref="Variable"/> names, which in a whole run is native. Else <see cref="OnRuntime"/>.</summary>
+    /// <summary>The one that <see cref="Variable"/> names, which is the native server in the full tier. Otherwise <see cref="OnRuntime"/>.</summary>
     public static string UnderTest => Environment.GetEnvironmentVariable(Variable) is { Length: > 0 } named ? Existing(named) : OnRuntime;
 
     private static string Existing(string path) => File.Exists(path) ? path : throw new InvalidOperationException($"Granary is not built: {path} is missing.");

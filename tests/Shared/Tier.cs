@@ -1,0 +1,34 @@
+namespace Granary.Testing;
+
+/// <summary>The test tier of this run. The quick tier is the default; <c>tests/run --full</c> selects the full tier.</summary>
+internal static class Tier
+{
+    /// <summary>The name of the trait that takes a test out of the quick tier: <c>[Trait(Tier.Name, Tier.Full)]</c>.</summary>
+    public const string Name = "tier";
+
+    /// <summary>Only the full tier runs the test.</summary>
+    public const string Full = "full";
+
+    /// <summary>The test runs in the full tier and with <c>tests/run --native</c>: it needs the native server, or starts too many servers for the runtime.</summary>
+    public const string Native = "native";
+
+    private const string Variable = "GRANARY_TEST_TIER";
+
+    public static bool IsFull { get; } = Environment.GetEnvironmentVariable(Variable) switch
+    {
+        null or "" or "quick" => false,
+        Full => true,
+        var other => throw new InvalidOperationException($"{Variable} is '{other}': it can be 'quick' or 'full'."),
+    };
+
+    /// <summary>A number of repetitions or a data size that differs by tier.</summary>
+    public static int Count(int quick, int full) => IsFull ? full : quick;
+
+    /// <summary>A number that differs by tier, unless an environment variable sets it.</summary>
+    public static int Count(int quick, int full, string variable) => Environment.GetEnvironmentVariable(variable) switch
+    {
+        null or "" => Count(quick, full),
+        var text when int.TryParse(text, System.Globalization.CultureInfo.InvariantCulture, out var count) && count > 0 => count,
+        var text => throw new InvalidOperationException($"{variable} is '{text}': it must be a positive whole number."),
+    };
+}
