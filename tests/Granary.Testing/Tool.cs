@@ -8,9 +8,11 @@ namespace Granary.Testing;
 /// <param name="Error">What it wrote to standard error.</param>
 public sealed record Tool(int ExitCode, string Output, string Error)
 {
-    // By itself etcdctl gives up after two seconds without a connection, and after five without an answer, which a busy machine may take. Of snapshots it
-    // waits for the end unless it is told when to give up.
-    private static string[] Patience(string[] arguments) => arguments.Contains("snapshot") ? [] : ["--dial-timeout=20s", "--command-timeout=60s"];
+    private const string DialTimeout = "--dial-timeout=20s";
+
+    // By default etcdctl allows two seconds to connect and log in, and five for a response, which a busy machine can exceed. A snapshot has no
+    // command timeout unless one is given.
+    private static string[] Timeouts(string[] arguments) => arguments.Contains("snapshot") ? [DialTimeout] : [DialTimeout, "--command-timeout=60s"];
 
     public string All => Output + Error;
 
@@ -25,7 +27,7 @@ public sealed record Tool(int ExitCode, string Output, string Error)
         string address, Authority authority, (string CertificateFile, string KeyFile) client, CancellationToken cancellationToken, params string[] arguments) => End(
         Start(
             EtcdBinaries.Etcdctl,
-            ["--endpoints", address, "--cacert", authority.CertificateFile, "--cert", client.CertificateFile, "--key", client.KeyFile, .. arguments]),
+            ["--endpoints", address, "--cacert", authority.CertificateFile, "--cert", client.CertificateFile, "--key", client.KeyFile, .. Timeouts(arguments), .. arguments]),
         cancellationToken);
 
     public static Task<Tool> Etcdutl(CancellationToken cancellationToken, params string[] arguments) =>
@@ -39,7 +41,7 @@ public sealed record Tool(int ExitCode, string Output, string Error)
 
     /// <summary>Starts etcdctl; its streams are to be read.</summary>
     public static Process StartEtcdctl(Server server, params string[] arguments) =>
-        Start(EtcdBinaries.Etcdctl, [$"--endpoints={server.Endpoint}", .. Patience(arguments), .. arguments]);
+        Start(EtcdBinaries.Etcdctl, [$"--endpoints={server.Endpoint}", .. Timeouts(arguments), .. arguments]);
 
     /// <summary>Starts any program; its streams are to be read. It knows nothing of an etcd that this process may have been told of.</summary>
     public static Process Start(string program, string[] arguments, params (string Name, string Value)[] environment)
