@@ -2,12 +2,13 @@ using Google.Protobuf;
 using Granary.Mvcc.Errors;
 using Granary.Protos;
 using Granary.Server.Configuration;
+using Granary.Server.Facade;
 using Grpc.Core;
+using Microsoft.Extensions.DependencyInjection;
 
 namespace Granary.Server.Tests;
 
 /// <summary>A store that gets to its quota: what is refused, what is not, and how it comes back.</summary>
-[Collection("one server at a time")]
 public sealed class QuotaTests
 {
     private const int QuotaBytes = 4 << 20;
@@ -55,14 +56,22 @@ public sealed class QuotaTests
         Directory.Delete(directory, recursive: true);
     }
 
-    [Fact]
-    public async Task Without_a_quota_there_is_none()
+    // Writing 2 GiB would take minutes, so the quota is asked to admit a single write of that size.
+    [Theory]
+    [InlineData("-1", true)]
+    [InlineData("0", false)]
+    public async Task A_negative_quota_admits_more_than_the_default_quota_does(string flag, bool isAdmitted)
     {
-        await using var server = await InProcessServer.Start(Stop, options => options with { QuotaBackendBytes = -1 });
+        var read = Settings.Read(new Dictionary<string, string> { ["quota-backend-bytes"] = flag }, configFile: null, new Dictionary<string, string>(), Assert.Fail);
+        await using var server = await InProcessServer.Start(Stop, options => options with { QuotaBackendBytes = read.QuotaBackendBytes });
         for (var i = 0; i < 10; i++)
         {
             await server.Kv.PutAsync(Large(i), cancellationToken: Stop);
         }
+
+        var refusal = await Record.ExceptionAsync(async () => await server.Services.GetRequiredService<Quota>().Check(2L << 30));
+        Assert.Equal(isAdmitted ? null : EtcdError.NoSpace, refusal is null ? null : Assert.IsType<EtcdException>(refusal).Error);
+        Assert.Equal(!isAdmitted, server.Replica.State.HasAlarm(AlarmType.Nospace));
     }
 
     private static async Task Fill(InProcessServer server)
