@@ -1,4 +1,3 @@
-using System.Diagnostics;
 using Google.Protobuf;
 using Grpc.Core;
 
@@ -12,34 +11,49 @@ public sealed class FailedLogTests
     private static CancellationToken Stop => TestContext.Current.CancellationToken;
 
     [Fact]
+    [Trait(Tier.Name, Tier.Native)]
     public async Task A_failing_fdatasync_ends_the_server_and_nothing_that_was_acknowledged_is_lost()
     {
         await using var server = await Server.Start(Product.Granary, Stop);
         var written = await Put(server, "before");
-        using var strace = Tool.Start(
-            await Repository.Tool("get-strace", Stop),
-            ["-f", "--seccomp-bpf", "-q", "-p", $"{server.ProcessId}", "-e", "trace=fdatasync", "-e", "inject=fdatasync:error=EIO", "-o", "/dev/null"]);
-        try
+        var health = LastHealth(server);
+
+        // strace slows every system call down, so it leaves as soon as the log has failed.
+        await using (await FailingFlush.Begin(server, Stop))
         {
-            // Until it has attached itself to every thread, flushes still succeed.
-            var health = LastHealth(server);
             await FailsAtLast(server);
-
-            // The log has failed for good, and its last answers are slow while each call of the system is looked at.
-            strace.Kill();
-            await MustEnd(server, health, "Input/output error");
-        }
-        finally
-        {
-            strace.Kill();
-            await strace.WaitForExitAsync(Stop);
         }
 
+        await MustEnd(server, health, "Input/output error");
         await server.StartAgain(Stop);
         Assert.True(await Get(server, "before") >= written);
     }
 
+    // etcd with a single member once responded before it had flushed its log. SIGKILL cannot reveal that, because the page cache survives it.
+    // A flush that fails does: a server that skips the flush, or responds before it returns, acknowledges this put.
     [Fact]
+    public async Task Pitfall_14370_nothing_is_acknowledged_or_sent_to_a_watcher_before_it_is_durable()
+    {
+        await using var server = await Server.Start(Product.Granary, Stop);
+        using var watch = new Watch.WatchClient(server.Channel).Watch(cancellationToken: Stop);
+        await watch.RequestStream.WriteAsync(new WatchRequest { CreateRequest = new WatchCreateRequest { Key = ByteString.CopyFromUtf8("key") } }, Stop);
+        Assert.True(await watch.ResponseStream.MoveNext(Stop) && watch.ResponseStream.Current.Created);
+        var durable = await Put(server, "key");
+        Assert.True(await watch.ResponseStream.MoveNext(Stop));
+        Assert.Equal(durable, Assert.Single(watch.ResponseStream.Current.Events).Kv.ModRevision);
+
+        await using (await FailingFlush.Begin(server, Stop))
+        {
+            Assert.Equal(StatusCode.Unavailable, (await Assert.ThrowsAsync<RpcException>(() => Put(server, "key"))).StatusCode);
+        }
+
+        // The next thing on the stream is its end, when the server exits.
+        await Assert.ThrowsAsync<RpcException>(() => watch.ResponseStream.MoveNext(Stop));
+        Assert.Equal(ExitCode, await server.Ended("its log failed", Stop));
+    }
+
+    [Fact]
+    [Trait(Tier.Name, Tier.Native)]
     public async Task A_log_file_that_is_cut_while_it_is_written_ends_the_server_and_nothing_that_was_acknowledged_is_lost()
     {
         await using var server = await Server.Start(Product.Granary, Stop);

@@ -5,27 +5,20 @@ public sealed class SigkillTests
 {
     private static CancellationToken Stop => TestContext.Current.CancellationToken;
 
-    private static int Rounds =>
-        int.TryParse(Environment.GetEnvironmentVariable("GRANARY_CRASH_ROUNDS"), out var rounds) ? rounds : 20;
+    private static int Rounds => Tier.Count(quick: 3, full: 20, "GRANARY_CRASH_ROUNDS");
 
     [Fact]
     public Task Every_acknowledged_write_is_there_at_its_revision_nothing_is_there_twice_and_revisions_have_no_gap() =>
         Crash(Rounds, compacting: false);
 
     [Fact]
-    public Task Pitfall_14370_nothing_is_acknowledged_before_it_is_durable() =>
-
-        // etcd with a single member answered before its log was flushed. Here a batch is answered after the flush that covers its record:
-        // there is no other path from a request to its answer.
-        Crash(3, compacting: false);
-
-    [Fact]
+    [Trait(Tier.Name, Tier.Native)]
     public Task Pitfall_13766_index_revision_and_data_come_back_together() =>
 
         // etcd persisted the applied index apart from the data. Here index, revision and data of a record are one batch of the store, and
         // the families are flushed to one point: replay begins right behind it, so no record is applied twice or left out, which
         // versions and revisions would show.
-        Crash(3, compacting: false, Subject.IsGranary ? ["--initial-range-splits=key-2"] : []);
+        Crash(Tier.Count(quick: 1, full: 3), compacting: false, Subject.IsGranary ? ["--initial-range-splits=key-2"] : []);
 
     [Fact]
     public Task Pitfalls_17780_and_18667_a_crash_during_compaction_keeps_the_revision_and_the_compacted_revision() =>
@@ -33,9 +26,10 @@ public sealed class SigkillTests
         // 17780: the current revision was derived from what a half-done compaction had left. Here it is stored on its own.
         // 18667: members that had and had not compacted yet answered a txn differently. Here what can be read depends on the logged
         // compaction alone, not on what is physically gone.
-        Crash(Math.Max(5, Rounds / 4), compacting: true, SlowCompaction);
+        Crash(Math.Max(Tier.Count(quick: 2, full: 5), Rounds / 4), compacting: true, SlowCompaction);
 
     [Fact]
+    [Trait(Tier.Name, Tier.Native)]
     public async Task A_server_that_forgot_acknowledged_writes_is_found_out()
     {
         // The test of the tests: the data directory of an earlier round put back must not pass.
@@ -54,6 +48,7 @@ public sealed class SigkillTests
     }
 
     [Fact]
+    [Trait(Tier.Name, Tier.Native)]
     public async Task Who_is_killed_listens_at_the_same_file_again()
     {
         var address = $"http://127.0.0.1:{LoopbackPorts.Take()}";
