@@ -13,15 +13,18 @@ public sealed class NemesisTests
     // So small that records are cut from the log all the time, and whoever was wiped begins from a base snapshot.
     private const string SnapshotBytes = "--postgres-snapshot-bytes=50000";
 
-    // Calls that are answered between two faults, at least.
-    private const int CallsBetween = 1500;
+    // A fault can miss: its process may have exited, or leadership may have changed, just before it.
+    private const int MaxAttempts = 5;
 
     private static readonly TimeSpan Generous = TimeSpan.FromSeconds(180);
 
     private static CancellationToken Stop => TestContext.Current.CancellationToken;
 
-    private static TimeSpan Duration => TimeSpan.FromSeconds(
-        int.TryParse(Environment.GetEnvironmentVariable("GRANARY_NEMESIS_SECONDS"), CultureInfo.InvariantCulture, out var seconds) ? seconds : 600);
+    // Each round injects every kind of fault once, in random order.
+    private static int Rounds => Tier.Count(quick: 1, full: 6, "GRANARY_NEMESIS_ROUNDS");
+
+    // Calls that must be answered between two faults.
+    private static int CallsBetween => Tier.Count(quick: 150, full: 1500);
 
     private static int Seed =>
         int.TryParse(Environment.GetEnvironmentVariable("GRANARY_NEMESIS_SEED"), CultureInfo.InvariantCulture, out var seed) ? seed : Random.Shared.Next();
@@ -32,18 +35,21 @@ public sealed class NemesisTests
         var seed = Seed;
         var said = TestContext.Current.TestOutputHelper!;
         said.WriteLine($"GRANARY_NEMESIS_SEED={seed}");
-        await using var group = await PostgresGroup.Start(Processes, hasWires: true, DiskMebibytes, Stop, SnapshotBytes);
+        await using var group = await PostgresGroup.Start(Processes, hasWires: true, DiskMebibytes, Stop, SnapshotBytes, "--bcrypt-cost=4");
         using var workload = new Workload(group.Servers, seed);
         var nemesis = new FaultInjector(group, workload.Logins, new Random(seed));
         using var ending = new CancellationTokenSource();
         var working = workload.Run(ending.Token);
-        var deadline = DateTime.UtcNow + Duration;
         try
         {
-            while (DateTime.UtcNow < deadline)
+            foreach (var fault in Enumerable.Range(0, Rounds).SelectMany(_ => nemesis.Shuffled()))
             {
-                await MustGoOn();
-                await nemesis.Strike(Stop);
+                var hasStruck = false;
+                for (var attempt = 0; attempt < MaxAttempts && !hasStruck; attempt++)
+                {
+                    await MustGoOn();
+                    hasStruck = await nemesis.Strike(fault, Stop);
+                }
             }
 
             await MustGoOn();
@@ -63,6 +69,7 @@ public sealed class NemesisTests
         Assert.True(
             violations.Count == 0,
             $"seed {seed}, {violations.Count} violations:\n{string.Join('\n', violations.Take(20))}\n{string.Join('\n', group.Servers.Select(static server => $"== {server.Endpoint}\n{server.Log}"))}");
+        Assert.All(Enum.GetValues<Fault>(), fault => Assert.True(nemesis.CountOf(fault) > 0, $"seed {seed}: {fault} never struck"));
 
         // Whatever has happened, it serves again.
         async Task MustGoOn()

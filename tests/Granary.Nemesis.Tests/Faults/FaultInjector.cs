@@ -9,16 +9,26 @@ internal sealed class FaultInjector(PostgresGroup group, Logins logins, Random r
 
     private readonly Dictionary<Fault, int> _counts = [];
 
-    /// <summary>How often there was each fault.</summary>
+    /// <summary>How often each fault has struck.</summary>
     public string Counts => string.Join(", ", _counts.OrderBy(static pair => pair.Key).Select(static pair => $"{pair.Key} {pair.Value}"));
 
-    /// <summary>One fault; returns when all servers run again.</summary>
-    public async Task Strike(CancellationToken cancellationToken)
+    public int CountOf(Fault fault) => _counts.GetValueOrDefault(fault);
+
+    /// <summary>Every kind of fault once, in random order.</summary>
+    public Fault[] Shuffled()
+    {
+        var faults = Enum.GetValues<Fault>();
+        random.Shuffle(faults);
+        return faults;
+    }
+
+    /// <summary>Injects one fault and returns when all servers run again.</summary>
+    /// <returns>False if the fault missed: its process had exited, or the cluster refused the request.</returns>
+    public async Task<bool> Strike(Fault fault, CancellationToken cancellationToken)
     {
         var leader = await group.AwaitLeader(Generous, cancellationToken);
         var follower = group.Servers.Where(server => server != leader).ElementAt(random.Next(group.Servers.Count - 1));
-        var fault = (Fault)random.Next(Enum.GetValues<Fault>().Length);
-        _counts[fault] = _counts.GetValueOrDefault(fault) + 1;
+        var hasStruck = leader.IsRunning && follower.IsRunning;
         switch (fault)
         {
             case Fault.LeaderKilled:
@@ -29,17 +39,18 @@ internal sealed class FaultInjector(PostgresGroup group, Logins logins, Random r
                 await follower.Kill(cancellationToken);
                 break;
             case Fault.LeaderStopped:
-                if (Signals.TrySend(leader.ProcessId, Signals.Terminate))
+                hasStruck = Signals.TrySend(leader.ProcessId, Signals.Terminate);
+                if (hasStruck)
                 {
                     await leader.Ended("SIGTERM", cancellationToken);
                 }
 
                 break;
             case Fault.LeaderPaused:
-                await Pause(leader, cancellationToken);
+                hasStruck = await Pause(leader, cancellationToken);
                 break;
             case Fault.FollowerPaused:
-                await Pause(follower, cancellationToken);
+                hasStruck = await Pause(follower, cancellationToken);
                 break;
             case Fault.LeaderCutOff:
                 await Disturb(group.WireOf(leader), TcpProxy.Wire.Cut, cancellationToken);
@@ -69,7 +80,7 @@ internal sealed class FaultInjector(PostgresGroup group, Logins logins, Random r
                 await Disturb(group.PeerWireOf(leader), TcpProxy.Wire.Trickling, cancellationToken);
                 break;
             case Fault.FollowerRemoved:
-                await Remove(leader, follower, cancellationToken);
+                hasStruck = await Remove(leader, follower, cancellationToken);
                 break;
             case Fault.LeaderTakenForDead:
                 await group.Database.TakeForDead(leader, cancellationToken);
@@ -86,7 +97,7 @@ internal sealed class FaultInjector(PostgresGroup group, Logins logins, Random r
                 await FillDisk(group.DiskOf(follower), cancellationToken);
                 break;
             case Fault.LeadershipMoved:
-                await Move(leader, follower, cancellationToken);
+                hasStruck = await Move(leader, follower, cancellationToken);
                 break;
             case Fault.DatabaseKilled:
                 await group.Database.Kill(cancellationToken);
@@ -110,16 +121,21 @@ internal sealed class FaultInjector(PostgresGroup group, Logins logins, Random r
         }
 
         await group.Mend(cancellationToken);
+        _counts[fault] = CountOf(fault) + (hasStruck ? 1 : 0);
+        return hasStruck;
     }
 
-    private async Task Pause(Server server, CancellationToken cancellationToken)
+    private async Task<bool> Pause(Server server, CancellationToken cancellationToken)
     {
         // Whoever leads no more ends by itself, which may be now.
-        if (Signals.TrySend(server.ProcessId, Signals.StandStill))
+        if (!Signals.TrySend(server.ProcessId, Signals.StandStill))
         {
-            await While(cancellationToken);
-            Signals.TrySend(server.ProcessId, Signals.Continue);
+            return false;
         }
+
+        await While(cancellationToken);
+        Signals.TrySend(server.ProcessId, Signals.Continue);
+        return true;
     }
 
     private async Task Disturb(TcpProxy wire, TcpProxy.Wire how, CancellationToken cancellationToken)
@@ -140,20 +156,22 @@ internal sealed class FaultInjector(PostgresGroup group, Logins logins, Random r
         disk.Free();
     }
 
-    private async Task Move(Server leader, Server follower, CancellationToken cancellationToken)
+    private async Task<bool> Move(Server leader, Server follower, CancellationToken cancellationToken)
     {
         try
         {
             await new Maintenance.MaintenanceClient(leader.Channel).MoveLeaderAsync(
                 new MoveLeaderRequest { TargetID = await Id(leader, follower, cancellationToken) }, logins.Of(Logins.Root), cancellationToken: cancellationToken);
+            return true;
         }
         catch (RpcException) when (!cancellationToken.IsCancellationRequested)
         {
             // It leads no more, the other one was not there, or it does not know the token.
+            return false;
         }
     }
 
-    private async Task Remove(Server leader, Server follower, CancellationToken cancellationToken)
+    private async Task<bool> Remove(Server leader, Server follower, CancellationToken cancellationToken)
     {
         try
         {
@@ -163,10 +181,11 @@ internal sealed class FaultInjector(PostgresGroup group, Logins logins, Random r
         catch (RpcException) when (!cancellationToken.IsCancellationRequested)
         {
             // Nobody knows whether it is removed.
-            return;
+            return false;
         }
 
         await follower.Ended("it was removed", cancellationToken);
+        return true;
     }
 
     private async Task<ulong> Id(Server server, Server member, CancellationToken cancellationToken) =>
