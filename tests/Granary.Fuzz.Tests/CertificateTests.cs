@@ -36,6 +36,7 @@ public sealed class CertificateTests : IDisposable
         var seeds = new[] { _options.CertificateFile!, _options.KeyFile!, _options.TrustedCaFile!, _options.ClientCrlFile! }.ToDictionary(file => file, File.ReadAllBytes);
         return FuzzRun.Try(
             "files of a server's certificates",
+            inputs: 30,
             mutator =>
             {
                 var file = mutator.Of(seeds.Keys.ToList());
@@ -69,6 +70,7 @@ public sealed class CertificateTests : IDisposable
         var file = Path.Combine(_directory, "fuzzed.crl");
         return FuzzRun.Try(
             "revocation lists",
+            inputs: 500,
             mutator => new FuzzInput("ReadSerialNumbers", mutator.OneIn(2) ? mutator.Mutate(der) : MutatePem(mutator, pem)),
             input =>
             {
@@ -92,6 +94,7 @@ public sealed class CertificateTests : IDisposable
         var clients = new ClientCertificates(_options, CertificateFiles.Read(_options), NullLogger.Instance);
         return FuzzRun.Try(
             "certificates of clients",
+            inputs: 500,
             mutator => new FuzzInput("MayComeIn", mutator.OneIn(20) ? good.RawData : mutator.Mutate(good.RawData)),
             input =>
             {
@@ -151,6 +154,7 @@ public sealed class CertificateTests : IDisposable
         var file = Path.Combine(_directory, "fuzzed.key");
         return FuzzRun.Try(
             $"keys of tokens of {method}",
+            inputs: 100,
             mutator => new FuzzInput(mutator.OneIn(2) ? "public" : "private", mutator.OneIn(20) ? mutator.Of(seeds) : MutatePem(mutator, mutator.Of(seeds))),
             input =>
             {

@@ -5,14 +5,12 @@ using Xunit.Sdk;
 namespace Granary.Fuzz.Tests;
 
 /// <summary>
-/// Tries inputs on a target, one after the other, until its time is over. Each input follows from the seed and its number alone:
+/// Tries a fixed number of inputs on a target, one after the other. Each input follows from the seed and its number alone:
 /// GRANARY_FUZZ_SEED=SEED runs the same ones again, GRANARY_FUZZ_SEED=SEED:NUMBER only that one.
 /// </summary>
 internal static class FuzzRun
 {
     private const string SeedVariable = "GRANARY_FUZZ_SEED";
-    private const string SecondsVariable = "GRANARY_FUZZ_SECONDS";
-    private const double DefaultSeconds = 1.25;
 
     // What a message can show of an input; a longer one goes to a file.
     private const int ShownBytes = 300;
@@ -25,18 +23,17 @@ internal static class FuzzRun
 
     private static readonly ulong? Only = Given?.Split(':') is [_, var number] ? ulong.Parse(number, CultureInfo.InvariantCulture) : null;
 
-    /// <summary>How long a target runs.</summary>
-    public static TimeSpan Duration { get; } = TimeSpan.FromSeconds(
-        double.TryParse(Environment.GetEnvironmentVariable(SecondsVariable), CultureInfo.InvariantCulture, out var seconds) ? seconds : DefaultSeconds);
+    private static int Factor => Tier.Count(quick: 1, full: 10, "GRANARY_FUZZ_FACTOR");
 
     /// <param name="target">The name of the target.</param>
+    /// <param name="inputs">How many inputs the quick tier tries.</param>
     /// <param name="make">Makes an input.</param>
     /// <param name="attempt">Tries it, and throws if the target does not behave.</param>
-    public static async Task Try(string target, Func<Mutator, FuzzInput> make, Func<FuzzInput, Task> attempt)
+    public static async Task Try(string target, int inputs, Func<Mutator, FuzzInput> make, Func<FuzzInput, Task> attempt)
     {
         var start = Stopwatch.GetTimestamp();
-        var tried = 0L;
-        for (var number = Only ?? 0; tried == 0 || (Only is null && Stopwatch.GetElapsedTime(start) < Duration); number++)
+        var (first, count) = Only is { } only ? (only, 1UL) : (0UL, (ulong)inputs * (ulong)Factor);
+        for (var number = first; number < first + count; number++)
         {
             TestContext.Current.CancellationToken.ThrowIfCancellationRequested();
             var input = make(new Mutator(new Random(SeedOf(number))));
@@ -51,15 +48,13 @@ internal static class FuzzRun
                     + $"Again: {SeedVariable}={Seed}:{number}, or {SeedVariable}={Seed} for all that came before it as well.",
                     exception);
             }
-
-            tried++;
         }
 
-        TestContext.Current.TestOutputHelper!.WriteLine($"{target}: {tried} inputs in {Stopwatch.GetElapsedTime(start).TotalSeconds:F1} s, seed {Seed}");
+        TestContext.Current.TestOutputHelper!.WriteLine($"{target}: {count} inputs in {Stopwatch.GetElapsedTime(start).TotalSeconds:F1} s, seed {Seed}");
     }
 
-    /// <inheritdoc cref="Try(string, Func{Mutator, FuzzInput}, Func{FuzzInput, Task})"/>
-    public static Task Try(string target, Func<Mutator, FuzzInput> make, Action<FuzzInput> attempt) => Try(target, make, input =>
+    /// <inheritdoc cref="Try(string, int, Func{Mutator, FuzzInput}, Func{FuzzInput, Task})"/>
+    public static Task Try(string target, int inputs, Func<Mutator, FuzzInput> make, Action<FuzzInput> attempt) => Try(target, inputs, make, input =>
     {
         attempt(input);
         return Task.CompletedTask;

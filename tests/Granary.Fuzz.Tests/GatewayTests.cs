@@ -41,6 +41,7 @@ public sealed class GatewayTests(FuzzedServer server) : IClassFixture<FuzzedServ
         using var client = new HttpClient(new SocketsHttpHandler { UseProxy = false, ResponseDrainTimeout = TimeSpan.Zero }) { BaseAddress = new Uri(server.Server.Address) };
         await FuzzRun.Try(
             "bodies to the gateway",
+            inputs: 300,
             mutator =>
             {
                 var (path, method) = CallOracle.Choose([.. Methods], mutator);
@@ -59,6 +60,7 @@ public sealed class GatewayTests(FuzzedServer server) : IClassFixture<FuzzedServ
     {
         await FuzzRun.Try(
             "heads of requests to the gateway",
+            inputs: 100,
             mutator =>
             {
                 var (path, method) = mutator.Of(Methods.Where(method => !Lasts(method.Value)).ToList());

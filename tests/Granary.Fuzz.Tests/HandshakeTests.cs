@@ -49,6 +49,7 @@ public sealed class HandshakeTests : IAsyncLifetime
         var hello = await ClientHello();
         await FuzzRun.Try(
             "records of TLS",
+            inputs: 40,
             mutator => new FuzzInput(
                 "a handshake",
                 mutator.Below(8) switch
@@ -76,6 +77,7 @@ public sealed class HandshakeTests : IAsyncLifetime
         key.ImportFromPem(await File.ReadAllTextAsync(keyFile, Stop));
         await FuzzRun.Try(
             "certificates in handshakes",
+            inputs: 30,
             mutator => new FuzzInput("a handshake", mutator.OneIn(20) ? good.RawData : mutator.Mutate(good.RawData)),
             async input =>
             {
@@ -94,6 +96,7 @@ public sealed class HandshakeTests : IAsyncLifetime
 
     // It was logged as an error of the server's own, with its stack, and so is the certificate below.
     [Fact]
+    [Trait(Tier.Name, Tier.Native)]
     public async Task A_first_message_that_is_no_hello_ends_the_connection_and_is_no_fault_of_the_server()
     {
         await Send([22, 3, 1, 0, 4, 5, 0, 0, 0]);
@@ -101,6 +104,7 @@ public sealed class HandshakeTests : IAsyncLifetime
     }
 
     [Fact]
+    [Trait(Tier.Name, Tier.Native)]
     public async Task A_certificate_whose_extension_cannot_be_read_keeps_its_client_out_and_is_no_fault_of_the_server()
     {
         using var key = ECDsa.Create(ECCurve.NamedCurves.nistP256);

@@ -22,6 +22,7 @@ public sealed class Http2FloodTests : IAsyncDisposable
 
     private static readonly ByteString Large = ByteString.CopyFromUtf8("large");
 
+    private static readonly TimeSpan Duration = TimeSpan.FromSeconds(1.25);
     private static readonly TimeSpan Generous = TimeSpan.FromSeconds(60);
 
     // Each flood has a server of its own, so that what one leaves is not counted as another's.
@@ -60,12 +61,15 @@ public sealed class Http2FloodTests : IAsyncDisposable
     });
 
     [Fact]
+    [Trait(Tier.Name, Tier.Native)]
     public Task Settings() => Flood("settings", reads: false, OrdinaryWindow, () => () => Many(() => Http2Frames.Frame(Http2Frames.Settings, 0, 0, [0, 3, 0, 0, 1, 0])));
 
     [Fact]
+    [Trait(Tier.Name, Tier.Native)]
     public Task Pings() => Flood("ping", reads: false, OrdinaryWindow, () => () => Many(() => Http2Frames.Frame(Http2Frames.Ping, 0, 0, new byte[8])));
 
     [Fact]
+    [Trait(Tier.Name, Tier.Native)]
     public Task Data_that_is_empty() => Flood("empty data", reads: true, OrdinaryWindow, () =>
     {
         var isFirst = true;
@@ -78,6 +82,7 @@ public sealed class Http2FloodTests : IAsyncDisposable
     });
 
     [Fact]
+    [Trait(Tier.Name, Tier.Native)]
     public Task Header_table_churn() => Flood("header table churn", reads: true, OrdinaryWindow, () =>
     {
         var next = new Streams();
@@ -95,6 +100,7 @@ public sealed class Http2FloodTests : IAsyncDisposable
 
     /// <summary>A byte each says again what has 4,000 the first time, as often as a request may; and the calls stay.</summary>
     [Fact]
+    [Trait(Tier.Name, Tier.Native)]
     public Task Headers_that_are_repeated() => Flood("repeated headers", reads: true, OrdinaryWindow, () =>
     {
         var next = new Streams();
@@ -110,6 +116,7 @@ public sealed class Http2FloodTests : IAsyncDisposable
 
     /// <summary>Whoever takes no answer at all makes the server hold them: of each connection as many as it may have calls.</summary>
     [Fact]
+    [Trait(Tier.Name, Tier.Native)]
     public Task Answers_that_find_no_window()
     {
         var request = new RangeRequest { Key = Large }.ToByteArray();
@@ -147,7 +154,7 @@ public sealed class Http2FloodTests : IAsyncDisposable
         ServerMemory.ForgetPeak(_server.Server);
         var before = ServerMemory.Resident(_server.Server);
         using var ending = CancellationTokenSource.CreateLinkedTokenSource(Stop);
-        ending.CancelAfter(FuzzRun.Duration);
+        ending.CancelAfter(Duration);
         var floods = Enumerable.Range(0, Connections).Select(_ => Attack(reads, window, connection, ending.Token)).ToArray();
         var (asked, slowest) = (0, TimeSpan.Zero);
         while (!ending.IsCancellationRequested)

@@ -25,6 +25,7 @@ public sealed class Http2FrameTests(FuzzedServer server) : IClassFixture<FuzzedS
     {
         await FuzzRun.Try(
             "frames of HTTP/2",
+            inputs: 150,
             mutator => new FuzzInput("a connection", Connection(mutator)),
             async input =>
             {

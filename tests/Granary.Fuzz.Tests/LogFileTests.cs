@@ -32,6 +32,7 @@ public sealed class LogFileTests : IDisposable
         var names = _image.Keys.Order(StringComparer.Ordinal).ToArray();
         return FuzzRun.Try(
             $"segments of a log that {(endedOrderly ? "ended in order" : "was killed")}",
+            inputs: 100,
             mutator =>
             {
                 var name = mutator.Of(names);

@@ -1,4 +1,4 @@
 using Xunit.v3;
 
-// One target at a time: servers are measured while they are attacked, and each run is bounded in time.
+// One target at a time: servers are measured while they are flooded.
 [assembly: Parallelization(MaxThreads = 1)]

@@ -31,6 +31,7 @@ public sealed class SnapshotFileTests : IDisposable
         var seed = await Saved();
         await FuzzRun.Try(
             "snapshot files",
+            inputs: 15,
             mutator => new FuzzInput("status and restore", Changed(mutator, seed)),
             async input =>
             {

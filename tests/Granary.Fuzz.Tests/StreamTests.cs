@@ -22,6 +22,7 @@ public sealed class StreamTests(FuzzedServer server) : IClassFixture<FuzzedServe
         using var client = Channels.RawHttp2(server.Server.Address);
         await FuzzRun.Try(
             "streams",
+            inputs: 60,
             mutator =>
             {
                 var (path, method) = CallOracle.Choose([.. Methods], mutator);

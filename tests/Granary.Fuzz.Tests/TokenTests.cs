@@ -43,6 +43,7 @@ public sealed class TokenTests : IDisposable
         var given = Enumerable.Range(0, 50).Select(i => tokens.Assign(Auth, Ann, i)).ToArray();
         return FuzzRun.Try(
             "simple tokens",
+            inputs: 10_000,
             mutator => new FuzzInput("Find", mutator.OneIn(20) ? Encoding.UTF8.GetBytes(mutator.Of(given)) : mutator.Mutate(Encoding.UTF8.GetBytes(mutator.Of(given)))),
             input =>
             {
@@ -62,6 +63,7 @@ public sealed class TokenTests : IDisposable
         var signed = given.Select(Signed).ToHashSet(StringComparer.Ordinal);
         return FuzzRun.Try(
             $"json web tokens of {method}",
+            inputs: 1000,
             mutator => new FuzzInput("Find", Encoding.Latin1.GetBytes(mutator.OneIn(20) ? mutator.Of(given) : Forged(mutator, mutator.Of(given)))),
             input =>
             {
@@ -82,6 +84,7 @@ public sealed class TokenTests : IDisposable
         var key = File.ReadAllBytes(options.PrivateKeyFile!);
         return FuzzRun.Try(
             "signed claims",
+            inputs: 1000,
             mutator =>
             {
                 var claims = Encoding.UTF8.GetBytes(mutator.Of(Claims));

@@ -23,6 +23,7 @@ public sealed class UnaryCallTests(FuzzedServer server) : IClassFixture<FuzzedSe
         var invoker = server.Server.Channel.CreateCallInvoker();
         await FuzzRun.Try(
             "unary calls",
+            inputs: 300,
             mutator =>
             {
                 var (_, method) = CallOracle.Choose([.. Methods], mutator);
