@@ -48,6 +48,7 @@ public sealed class EtcdctlMaintenanceTests(DefaultPair pair) : ConformanceTest(
     }
 
     [Fact]
+    [Trait(Tier.Name, Tier.Native)]
     public async Task Check_perf_runs_through()
     {
         // Whether this machine passes is not ours to say; the command must get its answers.

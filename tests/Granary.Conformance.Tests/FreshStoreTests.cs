@@ -51,8 +51,13 @@ public sealed class FreshStoreTests
 
     private static async Task<Pair> FreshPair()
     {
-        var pair = new DefaultPair();
+        var pair = new UnsharedPair();
         await pair.InitializeAsync();
         return pair;
+    }
+
+    private sealed class UnsharedPair : Pair
+    {
+        protected override bool IsReused => false;
     }
 }

@@ -12,44 +12,75 @@ public abstract class Pair(params string[] flags) : IAsyncLifetime
     /// <summary>Flags that etcd does not have.</summary>
     protected virtual string[] OfGranary => [];
 
+    /// <summary>Whether the servers pass from one test class to the next.</summary>
+    protected virtual bool IsReused => true;
+
     public Server Etcd => _etcd ?? throw new InvalidOperationException("The pair is not started.");
 
     public Server Subject => _subject ?? throw new InvalidOperationException("The pair is not started.");
 
-    public async ValueTask InitializeAsync()
+    public async ValueTask InitializeAsync() => (_etcd, _subject) = IdlePairs.Take(GetType()) ?? await Start(TestContext.Current.CancellationToken);
+
+    /// <summary>Leaves the servers to the next test class that needs this kind of pair, unless one of them has exited.</summary>
+    public async ValueTask DisposeAsync()
     {
-        var cancellationToken = TestContext.Current.CancellationToken;
+        GC.SuppressFinalize(this);
+        if (_etcd is null || _subject is null)
+        {
+            return;
+        }
+
+        if (!IsReused || !_etcd.IsRunning || !_subject.IsRunning)
+        {
+            await IdlePairs.Stop((_etcd, _subject));
+            return;
+        }
+
+        try
+        {
+            await Reset(TestContext.Current.CancellationToken);
+        }
+        catch
+        {
+            await IdlePairs.Stop((_etcd, _subject));
+            throw;
+        }
+
+        IdlePairs.Add(GetType(), (_etcd, _subject));
+    }
+
+    /// <summary>Removes the state that <see cref="Level"/> does not remove before each test.</summary>
+    internal virtual async Task Reset(CancellationToken cancellationToken)
+    {
+        foreach (var server in (Server[])[Etcd, Subject])
+        {
+            foreach (var lease in (await new Lease.LeaseClient(server.Channel).LeaseLeasesAsync(new LeaseLeasesRequest(), cancellationToken: cancellationToken)).Leases)
+            {
+                // The lease may have expired meanwhile, so the response is not checked.
+                await Calls.Ask(server, new LeaseRevokeRequest { ID = lease.ID }, cancellationToken);
+            }
+        }
+    }
+
+    private async Task<(Server Etcd, Server Subject)> Start(CancellationToken cancellationToken)
+    {
         // What etcd loses in a crash is not looked at here; without the flushes it is much faster.
         var etcd = Server.Start(Product.Etcd, cancellationToken, [.. flags, "--unsafe-no-fsync"]);
         var subject = Testing.Subject.Start(cancellationToken, [.. flags, .. Testing.Subject.IsGranary ? OfGranary : []]);
         try
         {
             await Task.WhenAll(etcd, subject);
+            return (await etcd, await subject);
         }
-        finally
+        catch
         {
-            _etcd = etcd.IsCompletedSuccessfully ? await etcd : null;
-            _subject = subject.IsCompletedSuccessfully ? await subject : null;
-            if (_etcd is null || _subject is null)
+            foreach (var started in ((Task<Server>[])[etcd, subject]).Where(static start => start.IsCompletedSuccessfully))
             {
-                await DisposeAsync();
+                await (await started).DisposeAsync();
             }
-        }
-    }
 
-    public async ValueTask DisposeAsync()
-    {
-        if (_etcd is not null)
-        {
-            await _etcd.DisposeAsync();
+            throw;
         }
-
-        if (_subject is not null)
-        {
-            await _subject.DisposeAsync();
-        }
-
-        GC.SuppressFinalize(this);
     }
 
     /// <summary>

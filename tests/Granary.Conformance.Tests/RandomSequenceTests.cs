@@ -1,4 +1,3 @@
-using System.Globalization;
 using CsCheck;
 using Google.Protobuf;
 using Granary.Conformance.Tests.Compatibility;
@@ -14,8 +13,7 @@ public sealed class RandomSequenceTests(DefaultPair pair) : IClassFixture<Defaul
 
     private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
-    private static int Seconds =>
-        int.TryParse(Environment.GetEnvironmentVariable("GRANARY_RANDOM_SECONDS"), CultureInfo.InvariantCulture, out var seconds) ? seconds : 75;
+    private static int Sequences => Tier.Count(quick: 40, full: 600, "GRANARY_RANDOM_SEQUENCES");
 
     [Fact]
     public async Task Random_sequences_get_the_same_answers_and_leave_the_same_history()
@@ -26,14 +24,14 @@ public sealed class RandomSequenceTests(DefaultPair pair) : IClassFixture<Defaul
         var told = new Dictionary<string, int>();
         await RandomOperations.Any.Array[RequestsPerSequence].SampleAsync(
             requests => Sequence(requests, told),
-            time: Seconds,
+            iter: Sequences,
             threads: 1,
             print: requests => string.Join('\n', requests.Select(Rendering.Of)));
         TestContext.Current.TestOutputHelper!.WriteLine(
             string.Join('\n', told.OrderByDescending(entry => entry.Value).Select(entry => $"{entry.Value} × {entry.Key}")));
         Assert.All(
             (string[])[nameof(PutResponse), nameof(RangeResponse), nameof(DeleteRangeResponse), nameof(TxnResponse), nameof(CompactionResponse)],
-            kind => Assert.True(told.GetValueOrDefault(kind) > 0, $"no {kind} in {Seconds} s"));
+            kind => Assert.True(told.GetValueOrDefault(kind) > 0, $"no {kind} in {Sequences} sequences"));
     }
 
     private async Task Sequence(IMessage[] requests, Dictionary<string, int> told)

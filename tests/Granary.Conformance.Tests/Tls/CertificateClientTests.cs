@@ -4,6 +4,7 @@ using Grpc.Core;
 namespace Granary.Conformance.Tests.Tls;
 
 /// <summary>Clients as they are, with a certificate that is their user and with a password over TLS: npm's etcd3, dotnet-etcd, etcd3gw.</summary>
+[Trait(Tier.Name, Tier.Native)]
 public sealed class CertificateClientTests : IDisposable
 {
     // What the three may do is the same: ann has mine/.

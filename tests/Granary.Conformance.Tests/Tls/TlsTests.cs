@@ -59,6 +59,7 @@ public sealed class TlsTests : IDisposable
     }
 
     [Fact]
+    [Trait(Tier.Name, Tier.Native)]
     public async Task An_intermediate_authority_vouches_for_its_own_clients_alone()
     {
         var trusted = new Authority(_directory, "department", _authority);
@@ -141,6 +142,7 @@ public sealed class TlsTests : IDisposable
     }
 
     [Fact]
+    [Trait(Tier.Name, Tier.Native)]
     public async Task New_files_are_used_from_the_next_connection_on_and_broken_ones_never()
     {
         var live = Directory.CreateDirectory(Path.Combine(_directory, "live")).FullName;
@@ -214,6 +216,7 @@ public sealed class TlsTests : IDisposable
     }
 
     [Theory]
+    [Trait(Tier.Name, Tier.Native)]
     [InlineData("TLS1.2", "TLS1.2", SslProtocols.Tls12, true)]
     [InlineData("TLS1.2", "TLS1.2", SslProtocols.Tls13, false)]
     [InlineData("TLS1.3", "TLS1.3", SslProtocols.Tls12, false)]
@@ -234,6 +237,7 @@ public sealed class TlsTests : IDisposable
     }
 
     [Fact]
+    [Trait(Tier.Name, Tier.Native)]
     public async Task Only_the_suites_that_are_set_are_used()
     {
         var (server, address) = await Start(
@@ -243,6 +247,7 @@ public sealed class TlsTests : IDisposable
     }
 
     [Fact]
+    [Trait(Tier.Name, Tier.Native)]
     public async Task A_server_makes_itself_a_certificate_and_keeps_it()
     {
         var address = $"https://127.0.0.1:{LoopbackPorts.Take()}";
@@ -267,6 +272,7 @@ public sealed class TlsTests : IDisposable
     }
 
     [Theory]
+    [Trait(Tier.Name, Tier.Native)]
     [InlineData("without a certificate", "https://127.0.0.1:1")]
     [InlineData("belong together", "http://127.0.0.1:1", "--cert-file=x")]
     [InlineData("x.pem cannot be used", "https://127.0.0.1:1", "--cert-file=x.pem", "--key-file=x.pem")]

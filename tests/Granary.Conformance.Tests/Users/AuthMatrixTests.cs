@@ -10,7 +10,7 @@ namespace Granary.Conformance.Tests.Users;
 /// </summary>
 public abstract class AuthMatrix(AuthPair pair) : AuthTest(pair)
 {
-    private const int Cases = 10_000;
+    private const int MaxCases = 10_000;
     private const int CasesPerState = 100;
     private const int Roles = 5;
     private const int Users = 6;
@@ -18,20 +18,37 @@ public abstract class AuthMatrix(AuthPair pair) : AuthTest(pair)
 
     private static readonly string[] Keys = ["\0", "a", "a\0", "ab", "b", "b\u00ff", "c", "d", "\u00ff", "\u00ff\u00ff"];
 
+    // Servers that refused every call, or allowed every call, would agree too. A watch is refused in its response, not by an error.
+    private static readonly string[] RequiredOutcomes =
+    [
+        $"{nameof(WatchCreateRequest)}: allowed",
+        .. from call in (string[])
+        [
+            nameof(RangeRequest), nameof(PutRequest), nameof(DeleteRangeRequest), nameof(TxnRequest),
+            nameof(LeaseKeepAliveRequest), nameof(LeaseTimeToLiveRequest), nameof(LeaseRevokeRequest),
+        ]
+        from outcome in (string[])["allowed", "etcdserver: permission denied"]
+        select $"{call}: {outcome}",
+    ];
+
+    private static int Cases => Tier.Count(quick: 2_000, full: MaxCases);
+
     private static int Seed =>
         int.TryParse(Environment.GetEnvironmentVariable("GRANARY_SEED"), CultureInfo.InvariantCulture, out var seed) ? seed : Environment.TickCount;
 
     private Random _random = new(0);
 
     [Fact]
-    public async Task Ten_thousand_calls_are_allowed_or_refused_as_by_etcd()
+    public async Task Random_calls_are_allowed_or_refused_as_by_etcd()
     {
         var seed = Seed;
         _random = new Random(seed);
         TestContext.Current.TestOutputHelper!.WriteLine($"GRANARY_SEED={seed}");
         var told = new Dictionary<string, int>();
         await SetUp();
-        for (var i = 0; i < Cases; i++)
+
+        // The rarest outcomes can be missing from a short run, which then continues.
+        for (var i = 0; i < Cases || (i < MaxCases && !RequiredOutcomes.All(told.ContainsKey)); i++)
         {
             if (i % CasesPerState == 0)
             {
@@ -47,17 +64,7 @@ public abstract class AuthMatrix(AuthPair pair) : AuthTest(pair)
         await Root(Everything(), new LeaseLeasesRequest());
         TestContext.Current.TestOutputHelper!.WriteLine(
             string.Join('\n', told.OrderBy(entry => entry.Key, StringComparer.Ordinal).Select(entry => $"{entry.Value} × {entry.Key}")));
-
-        // Calls that are all refused, or all allowed, would agree too.
-        foreach (var call in (string[])
-            [
-                nameof(RangeRequest), nameof(PutRequest), nameof(DeleteRangeRequest), nameof(TxnRequest), nameof(WatchCreateRequest),
-                nameof(LeaseKeepAliveRequest), nameof(LeaseTimeToLiveRequest), nameof(LeaseRevokeRequest),
-            ])
-        {
-            Assert.True(told.GetValueOrDefault($"{call}: allowed") > 0, $"no {call} was allowed");
-            Assert.True(told.GetValueOrDefault($"{call}: etcdserver: permission denied") + (call == nameof(WatchCreateRequest) ? 1 : 0) > 0, $"no {call} was refused");
-        }
+        Assert.DoesNotContain(RequiredOutcomes, outcome => !told.ContainsKey(outcome));
     }
 
     private async Task SetUp()
@@ -210,4 +217,5 @@ public abstract class AuthMatrix(AuthPair pair) : AuthTest(pair)
 public sealed class AuthMatrixTests(AuthPair pair) : AuthMatrix(pair), IClassFixture<AuthPair>;
 
 /// <inheritdoc/>
+[Trait(Tier.Name, Tier.Native)]
 public sealed class SplitAuthMatrixTests(SplitAuthPair pair) : AuthMatrix(pair), IClassFixture<SplitAuthPair>;

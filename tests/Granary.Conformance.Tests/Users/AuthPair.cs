@@ -39,6 +39,12 @@ public class AuthPair() : Pair("--bcrypt-cost=4")
         return etcd == subject ? subject : throw new XunitException($"log-in of {user}\netcd:    {etcd}\nsubject: {subject}");
     }
 
+    internal override async Task Reset(CancellationToken cancellationToken)
+    {
+        await Clear(cancellationToken);
+        await base.Reset(cancellationToken);
+    }
+
     /// <summary>Turns authentication off and removes all users and roles.</summary>
     internal async Task Clear(CancellationToken cancellationToken)
     {

@@ -24,6 +24,7 @@ public sealed class JwtTests : IDisposable
     public void Dispose() => Directory.Delete(_directory, recursive: true);
 
     [Theory]
+    [Trait(Tier.Name, Tier.Native)]
     [InlineData("RS256")]
     [InlineData("RS512")]
     [InlineData("PS384")]
@@ -67,6 +68,7 @@ public sealed class JwtTests : IDisposable
     }
 
     [Theory]
+    [Trait(Tier.Name, Tier.Native)]
     [InlineData("RS256")]
     [InlineData("ES256")]
     [InlineData("HS256")]
@@ -129,6 +131,7 @@ public sealed class JwtTests : IDisposable
     }
 
     [Fact]
+    [Trait(Tier.Name, Tier.Native)]
     public async Task Who_has_the_public_key_alone_takes_tokens_and_gives_none()
     {
         var (publicKey, privateKey) = Keys("RS256", "keys");
@@ -140,6 +143,7 @@ public sealed class JwtTests : IDisposable
     }
 
     [Theory]
+    [Trait(Tier.Name, Tier.Native)]
     [InlineData("neither simple nor jwt", "other")]
     [InlineData("sign-method", "jwt")]
     [InlineData("no method", "jwt,sign-method=RS1,pub-key=K")]
