@@ -5,8 +5,7 @@ namespace Granary.Client.Tests;
 /// <summary>Who watches is told of each change once, in order, whatever breaks meanwhile. GRANARY_WATCH_CUTS has it broken more often.</summary>
 public sealed class WatchTests(BothServers servers, ITestOutputHelper output) : ClientTest(servers)
 {
-    private static int Cuts =>
-        int.TryParse(Environment.GetEnvironmentVariable("GRANARY_WATCH_CUTS"), CultureInfo.InvariantCulture, out var cuts) ? cuts : 8;
+    private static int Cuts => Tier.Count(quick: 3, full: 8, "GRANARY_WATCH_CUTS");
 
     [Theory]
     [InlineData(Way.Etcd)]

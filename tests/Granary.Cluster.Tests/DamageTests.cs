@@ -20,14 +20,17 @@ public sealed class DamageTests
             _ => 4096 + 100_000);
 
     [Fact]
+    [Trait(Tier.Name, Tier.Native)]
     public async Task Pitfall_20271_a_flipped_byte_in_a_file_of_the_store_is_refused_with_the_file_and_nothing_is_lost() =>
         await RefusesAndRecovers(orderly: true, data => Largest(data, "*.sst"), length => length / 2);
 
     [Fact]
+    [Trait(Tier.Name, Tier.Native)]
     public async Task Pitfall_20271_a_flipped_byte_in_the_stores_manifest_is_refused_with_the_file_and_nothing_is_lost() =>
         await RefusesAndRecovers(orderly: true, data => Largest(data, "MANIFEST-*"), length => length / 2);
 
     [Fact]
+    [Trait(Tier.Name, Tier.Native)]
     public async Task A_store_that_is_gone_is_made_anew_from_a_log_that_still_has_everything()
     {
         await using var server = await Filled(orderly: true);
@@ -36,6 +39,7 @@ public sealed class DamageTests
     }
 
     [Theory]
+    [Trait(Tier.Name, Tier.Native)]
     [InlineData(true)]
     [InlineData(false)]
     public async Task A_log_that_is_gone_is_not_replaced_by_an_empty_one(bool orderly)

@@ -22,6 +22,7 @@ public sealed class ExposureTests
     }
 
     [Fact]
+    [Trait(Tier.Name, Tier.Native)]
     public async Task What_is_in_the_data_directory_is_its_owners_alone()
     {
         if (OperatingSystem.IsWindows())

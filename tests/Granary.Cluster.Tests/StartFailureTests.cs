@@ -1,6 +1,7 @@
 namespace Granary.Cluster.Tests;
 
 /// <summary>Whatever keeps a server from starting is told in one line, without a stack, and by the exit code.</summary>
+[Trait(Tier.Name, Tier.Native)]
 public sealed class StartFailureTests
 {
     private static CancellationToken Stop => TestContext.Current.CancellationToken;

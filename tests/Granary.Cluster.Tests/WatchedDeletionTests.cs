@@ -8,6 +8,7 @@ namespace Granary.Cluster.Tests;
 /// A deletion of very many keys while many watch: who watches the keys is told of each at one revision, in fragments; the server holds but a
 /// few of them at a time, and a compaction right behind takes nothing away from anyone. GRANARY_DELETED_KEYS has it done with more.
 /// </summary>
+[Trait(Tier.Name, Tier.Full)]
 public sealed class WatchedDeletionTests
 {
     private const int PutsPerTxn = 128;

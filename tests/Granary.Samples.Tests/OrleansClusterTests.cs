@@ -2,6 +2,7 @@ using System.Net.Http.Json;
 
 namespace Granary.Samples.Tests;
 
+[Trait(Tier.Name, Tier.Full)]
 public sealed class OrleansClusterTests : SampleTest
 {
     [Theory]

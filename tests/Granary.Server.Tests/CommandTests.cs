@@ -61,6 +61,7 @@ public sealed class CommandTests : IDisposable
     }
 
     [Theory]
+    [Trait(Tier.Name, Tier.Native)]
     [InlineData("https://127.0.0.1:2379", "without a certificate")]
     [InlineData("http://example.com:2379", "IP address or localhost")]
     [InlineData("http://127.0.0.1", "has no port")]
@@ -99,6 +100,7 @@ public sealed class CommandTests : IDisposable
     }
 
     [Fact]
+    [Trait(Tier.Name, Tier.Native)]
     public async Task An_occupied_port_is_named()
     {
         using var occupant = new TcpListener(IPAddress.Loopback, 0);
@@ -110,6 +112,7 @@ public sealed class CommandTests : IDisposable
     }
 
     [Fact]
+    [Trait(Tier.Name, Tier.Native)]
     public async Task A_second_process_on_a_data_directory_is_kept_out_and_the_first_one_goes_on()
     {
         await using var server = await Testing.Server.Start(Product.Granary, Stop);
@@ -189,6 +192,7 @@ public sealed class CommandTests : IDisposable
     }
 
     [Fact]
+    [Trait(Tier.Name, Tier.Native)]
     public async Task Garbage_on_the_client_port_disturbs_nobody()
     {
         await using var server = await Testing.Server.Start(Product.Granary, Stop);

@@ -66,6 +66,7 @@ public sealed class JsonOutputTests : IDisposable
     }
 
     [Fact]
+    [Trait(Tier.Name, Tier.Native)]
     public async Task A_server_that_cannot_start_says_so_in_JSON()
     {
         using var occupant = new TcpListener(IPAddress.Loopback, 0);
@@ -81,6 +82,7 @@ public sealed class JsonOutputTests : IDisposable
     }
 
     [Theory]
+    [Trait(Tier.Name, Tier.Full)]
     [InlineData("json")]
     [InlineData("text")]
     public async Task A_server_that_crashes_says_why_in_the_form_of_its_log_and_ends_as_any_that_crashes(string format)

@@ -20,8 +20,8 @@ public sealed class LargeDeletionTests
 
     [Theory]
     [InlineData(false, "")]
-    [InlineData(true, "")]
-    [InlineData(true, "k050000")]
+    [InlineData(true, "", Traits = [Tier.Name, Tier.Full])]
+    [InlineData(true, "k050000", Traits = [Tier.Name, Tier.Full])]
     public async Task A_hundred_thousand_keys_go_at_one_revision_watchers_see_them_go_together_and_others_go_on_writing(bool byLease, string split)
     {
         await using var server = await InProcessServer.Start(Stop, options => options with

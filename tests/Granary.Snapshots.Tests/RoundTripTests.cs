@@ -38,6 +38,7 @@ public sealed class RoundTripTests : SnapshotTest
     }
 
     [Fact]
+    [Trait(Tier.Name, Tier.Native)]
     public async Task What_was_written_to_granary_is_served_by_etcd_and_comes_back()
     {
         var seed = Random.Shared.Next();
@@ -53,6 +54,7 @@ public sealed class RoundTripTests : SnapshotTest
     }
 
     [Theory]
+    [Trait(Tier.Name, Tier.Native)]
     [InlineData(Product.Etcd)]
     [InlineData(Product.Granary)]
     public async Task A_store_in_which_nothing_ever_happened_goes_either_way(Product product)
@@ -68,6 +70,7 @@ public sealed class RoundTripTests : SnapshotTest
     }
 
     [Fact]
+    [Trait(Tier.Name, Tier.Native)]
     public async Task A_store_compacted_to_its_last_revision_where_everything_was_deleted_keeps_that_revision()
     {
         await using var granary = await Server.Start(Product.Granary, Stop);
@@ -83,6 +86,7 @@ public sealed class RoundTripTests : SnapshotTest
     }
 
     [Fact]
+    [Trait(Tier.Name, Tier.Native)]
     public async Task Alarms_go_along_and_hold_until_they_are_disarmed()
     {
         await using var etcd = await Server.Start(Product.Etcd, Stop);
@@ -109,6 +113,7 @@ public sealed class RoundTripTests : SnapshotTest
     }
 
     [Fact]
+    [Trait(Tier.Name, Tier.Native)]
     public async Task A_database_copied_out_of_a_stopped_etcd_is_restored_when_told_that_it_has_no_hash()
     {
         await using var etcd = await Server.Start(Product.Etcd, Stop);

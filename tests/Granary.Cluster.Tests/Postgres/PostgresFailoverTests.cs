@@ -12,6 +12,7 @@ public sealed class PostgresFailoverTests : PostgresTest
     private const int Writers = 8;
 
     [Fact]
+    [Trait(Tier.Name, Tier.Native)]
     public async Task Nothing_acknowledged_is_lost_when_leaders_are_killed()
     {
         Server[] servers = [await Leader(), await Follower()];
@@ -123,6 +124,7 @@ public sealed class PostgresFailoverTests : PostgresTest
     }
 
     [Fact]
+    [Trait(Tier.Name, Tier.Native)]
     public async Task A_leader_that_is_killed_and_started_again_before_its_lease_is_over_takes_the_first_write()
     {
         // Longer than it takes to start.
@@ -135,6 +137,7 @@ public sealed class PostgresFailoverTests : PostgresTest
     }
 
     [Fact]
+    [Trait(Tier.Name, Tier.Native)]
     public async Task A_watch_that_begins_while_others_are_dead_and_not_missed_yet_has_the_stream_of_its_own_server()
     {
         var (first, second, survivor) = (await Leader(), await Follower(), await Follower());
@@ -157,6 +160,7 @@ public sealed class PostgresFailoverTests : PostgresTest
     }
 
     [Fact]
+    [Trait(Tier.Name, Tier.Native)]
     public async Task Leadership_moves_to_the_member_that_is_named_and_no_call_is_lost()
     {
         // Nobody leads by themselves, however busy the machine is.
@@ -200,6 +204,7 @@ public sealed class PostgresFailoverTests : PostgresTest
     }
 
     [Fact]
+    [Trait(Tier.Name, Tier.Native)]
     public async Task Servers_are_restarted_one_after_the_other_and_no_call_fails_that_is_tried_again()
     {
         Server[] servers = [await Leader(), await Follower(), await Follower()];
@@ -250,6 +255,7 @@ public sealed class PostgresFailoverTests : PostgresTest
     }
 
     [Fact]
+    [Trait(Tier.Name, Tier.Native)]
     public async Task A_member_that_is_removed_leads_no_more_and_ends()
     {
         var first = await Leader();
@@ -301,6 +307,7 @@ public sealed class PostgresFailoverTests : PostgresTest
 
     /// <summary>Orleans sends what such a silo calls on itself to the others, which are behind it.</summary>
     [Fact]
+    [Trait(Tier.Name, Tier.Native)]
     public async Task A_leader_that_the_others_take_for_dead_tells_nothing_old_until_it_ends()
     {
         var leader = await Leader();
@@ -334,6 +341,7 @@ public sealed class PostgresFailoverTests : PostgresTest
     }
 
     [Fact]
+    [Trait(Tier.Name, Tier.Native)]
     public async Task A_leader_that_is_stopped_in_order_hands_over_at_once()
     {
         // Far longer than the test's patience: nobody waits for it.
@@ -348,6 +356,7 @@ public sealed class PostgresFailoverTests : PostgresTest
     }
 
     [Fact]
+    [Trait(Tier.Name, Tier.Native)]
     public async Task A_stream_that_keeps_leases_alive_goes_on_when_the_leader_is_killed()
     {
         var first = await Leader();
@@ -374,6 +383,7 @@ public sealed class PostgresFailoverTests : PostgresTest
     }
 
     [Fact]
+    [Trait(Tier.Name, Tier.Native)]
     public async Task A_compaction_is_seen_at_once_where_it_was_asked_for()
     {
         await Leader();
@@ -389,6 +399,7 @@ public sealed class PostgresFailoverTests : PostgresTest
     }
 
     [Fact]
+    [Trait(Tier.Name, Tier.Native)]
     public async Task Leases_and_users_go_on_under_another_leader()
     {
         var first = await Leader("--bcrypt-cost=4");

@@ -6,6 +6,7 @@ using Grpc.Core;
 namespace Granary.Cluster.Tests.Postgres;
 
 /// <summary>A native server and one on the runtime, as a program with grains of its own is, understand each other in one cluster.</summary>
+[Trait(Tier.Name, Tier.Native)]
 public sealed class PostgresMixedBuildTests : PostgresTest
 {
     private static readonly ByteString Key = ByteString.CopyFromUtf8("a");

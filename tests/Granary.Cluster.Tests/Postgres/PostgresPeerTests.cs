@@ -6,6 +6,7 @@ using Grpc.Core;
 namespace Granary.Cluster.Tests.Postgres;
 
 /// <summary>Members among themselves: what they hide on the network and whom they let in, and what each knows of the others' clients.</summary>
+[Trait(Tier.Name, Tier.Native)]
 public sealed class PostgresPeerTests : PostgresTest
 {
     private readonly string _directory = Directory.CreateTempSubdirectory("granary-peers-").FullName;
