@@ -26,14 +26,15 @@ public sealed class Replaying(Replica replica)
     /// <summary>The leader that wrote that record.</summary>
     public ulong LeaderId { get; private set; } = replica.State.LeaderId;
 
-    public void Apply(long index, ReadOnlySpan<byte> record)
+    public void Apply(long index, ReadOnlySpan<byte> record) => Apply(index, LogRecord.Decode(record), record.Length);
+
+    internal void Apply(long index, LogRecord decoded, int encodedBytes)
     {
-        var decoded = LogRecord.Decode(record);
         replica.Apply(index, decoded);
         AppliedIndex = index;
         LeaderId = (decoded as TermRecord)?.LeaderId ?? LeaderId;
-        _bytes += record.Length;
-        _unpublishedBytes += record.Length;
+        _bytes += encodedBytes;
+        _unpublishedBytes += encodedBytes;
         if (index % RecordsPerPublish == 0 || _unpublishedBytes > BytesPerPublish)
         {
             Publish();

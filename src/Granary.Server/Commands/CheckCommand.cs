@@ -1,5 +1,6 @@
 using System.CommandLine;
 using Granary.Log.Engines.Embedded;
+using Granary.Log.Migrations;
 using Granary.Server.Configuration;
 using Granary.Server.Hosting;
 using Granary.Storage.Replicas;
@@ -29,13 +30,20 @@ internal static class CheckCommand
 
     private static async Task<int> Run(string path, CancellationToken cancellationToken)
     {
-        if (!Directory.Exists(Path.Combine(path, "store")))
+        var directory = DataDirectory.Existing(path);
+        using var held = directory.LockForReading();
+        if (DataMigration.IsRequired(directory.Migration))
+        {
+            throw new SettingsException(
+                $"{directory.Path} holds data of an earlier release and has not been migrated completely. Nothing was checked or changed. " +
+                $"Start `granary serve --data-dir {directory.Path}` once, which migrates and verifies it, or run `granary check` of the release that wrote it");
+        }
+
+        if (!Directory.Exists(directory.Store))
         {
             throw new SettingsException($"{path} is no data directory of Granary: it has no store");
         }
 
-        var directory = DataDirectory.Existing(path);
-        using var held = File.Exists(Path.Combine(directory.Path, DirectoryLock.FileName)) ? DirectoryLock.Take(directory.Path) : null;
         var check = await ConsoleProgress.Run(progress => Task.Run(() => CheckStore(directory, progress, cancellationToken), cancellationToken));
         foreach (var finding in check.Findings)
         {

@@ -2,6 +2,7 @@ using Granary.Log.Engines.Embedded;
 using Granary.Server.Configuration;
 using Granary.Server.Import;
 using Granary.Storage.Bolt;
+using Granary.Storage.Migrations;
 using Granary.Storage.Snapshots;
 using Granary.Storage.Stores.Rocks;
 using Grpc.Core;
@@ -36,7 +37,7 @@ internal static class CommandErrors
             return Failed;
         }
         catch (Exception exception) when (exception is SettingsException or SnapshotRefusedException or IOException or UnauthorizedAccessException
-            or StoreDamagedException or RocksException or LogDamagedException or LogInUseException or InvalidDataException)
+            or StoreDamagedException or RocksException or LogDamagedException or LogInUseException or InvalidDataException or UnsupportedFormatException)
         {
             await Console.Error.WriteLineAsync($"granary: {exception.Message}");
             return Failed;

@@ -1,6 +1,8 @@
 using System.IO.Enumeration;
 using Granary.Log.Engines.Embedded;
+using Granary.Log.Migrations;
 using Granary.Server.Configuration;
+using Granary.Storage.Migrations;
 using Granary.Storage.Snapshots;
 
 namespace Granary.Server.Hosting;
@@ -13,6 +15,7 @@ internal sealed class DataDirectory
 
     private const string LogName = "log";
     private const string StoreName = "store";
+    private const string MigrationName = "migration";
     private const string CertificatesName = "certificates";
     // Stands where the log is not: a member's, whose log all members share.
     private const string SharedLogMark = "shared-log";
@@ -24,7 +27,7 @@ internal sealed class DataDirectory
     // works in here.
     private static readonly string[] OwnPatterns =
     [
-        LogName, StoreName, SharedLogMark, CertificatesName, DirectoryLock.FileName, UnfinishedMark, ProbeName, SnapshotExport.TemporaryFiles,
+        LogName, StoreName, MigrationName, SharedLogMark, CertificatesName, DirectoryLock.FileName, UnfinishedMark, ProbeName, SnapshotExport.TemporaryFiles,
         "lost+found", ".nfs*", "core", "core.*",
     ];
 
@@ -35,6 +38,11 @@ internal sealed class DataDirectory
     public string Log => System.IO.Path.Combine(Path, LogName);
 
     public string Store => System.IO.Path.Combine(Path, StoreName);
+
+    public MigrationOptions Migration => new(Store, Log, System.IO.Path.Combine(Path, MigrationName));
+
+    /// <summary>Whether <see cref="Open"/> found data of an earlier release, or an interrupted migration.</summary>
+    public bool NeedsMigration { get; private init; }
 
     /// <summary>Whether there is a log of the embedded engine.</summary>
     public bool HasLog => Directory.Exists(Log);
@@ -56,10 +64,13 @@ internal sealed class DataDirectory
     /// <exception cref="SettingsException">
     /// It cannot be made or written to, holds what is not Granary's, or is what an interrupted restore left. Nothing in it was touched then.
     /// </exception>
+    /// <exception cref="UnsupportedFormatException">A newer release or an unreleased build wrote it. Nothing in it was touched.</exception>
+    /// <exception cref="LogInUseException">Another process is using it.</exception>
     public static DataDirectory Open(string path)
     {
-        RefuseUnfinished(path);
-        return Create(System.IO.Path.GetFullPath(path), OwnPatterns);
+        // The format is checked first: the files of a newer release must be neither written to nor reported as foreign.
+        var needsMigration = Existing(path).InspectFormat();
+        return new DataDirectory(Create(System.IO.Path.GetFullPath(path), OwnPatterns).Path) { NeedsMigration = needsMigration };
     }
 
     /// <summary>A directory that is only read.</summary>
@@ -88,6 +99,23 @@ internal sealed class DataDirectory
     }
 
     public void MarkFinished() => File.Delete(System.IO.Path.Combine(Path, UnfinishedMark));
+
+    /// <summary>Takes the lock without creating its file; null if there is no such file, in which case no process holds it.</summary>
+    /// <exception cref="LogInUseException">Another process holds it.</exception>
+    public DirectoryLock? LockForReading() => File.Exists(System.IO.Path.Combine(Path, DirectoryLock.FileName)) ? DirectoryLock.Take(Path) : null;
+
+    private bool InspectFormat()
+    {
+        try
+        {
+            using var held = LockForReading();
+            return DataMigration.IsRequired(Migration);
+        }
+        catch (Exception exception) when (exception is IOException or UnauthorizedAccessException)
+        {
+            throw new SettingsException($"the data directory {Path} cannot be used: {exception.Message}");
+        }
+    }
 
     private static DataDirectory Create(string path, string[] ownPatterns)
     {

@@ -5,6 +5,7 @@ using Granary.Log.Engines;
 using Granary.Log.Engines.Embedded;
 using Granary.Log.Engines.Memory;
 using Granary.Log.Engines.Postgres;
+using Granary.Log.Migrations;
 using Granary.Mvcc.Keys;
 using Granary.Server.Configuration;
 using Granary.Storage.Replicas;
@@ -135,6 +136,7 @@ internal sealed partial class Storage : IDisposable
         try
         {
             held = DirectoryLock.Take(directory.Path);
+            Migrate(options, directory, loggers, cancellationToken);
             store = new RocksStore(StoreOptions(options, directory));
             (replica, var space) = ReplicaOn(store, options, directory, loggers, meters);
             verification = Verify(store, cancellationToken);
@@ -159,6 +161,14 @@ internal sealed partial class Storage : IDisposable
             store?.Dispose();
             held?.Dispose();
             throw;
+        }
+    }
+
+    private static void Migrate(ServerOptions options, DataDirectory directory, ILoggerFactory loggers, CancellationToken cancellationToken)
+    {
+        if (directory.NeedsMigration)
+        {
+            DataMigration.Run(directory.Migration with { MemoryBytes = options.StoreMemoryBytes }, loggers.CreateLogger<DataMigration>(), cancellationToken);
         }
     }
 
@@ -210,6 +220,7 @@ internal sealed partial class Storage : IDisposable
         try
         {
             held = DirectoryLock.Take(directory.Path);
+            Migrate(options, directory, loggers, cancellationToken);
             database = PostgresStart.Open(options.Postgres, logger, cancellationToken);
             store = new RocksStore(StoreOptions(options, directory));
             PostgresStart.Seed(database, store, anew, logger, cancellationToken);

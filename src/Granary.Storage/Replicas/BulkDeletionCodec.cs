@@ -10,6 +10,9 @@ internal static class BulkDeletionCodec
     private const byte OfRange = 0;
     private const byte OfLease = 1;
 
+    /// <summary><see cref="Read"/>, or its counterpart for an earlier format.</summary>
+    public delegate BulkDeletion Reader(ref ByteReader reader);
+
     public static void Write(ByteWriter target, BulkDeletion deletion)
     {
         if (deletion.Keys is { } keys)

@@ -27,7 +27,7 @@ public abstract record LogRecord
         LogRecord record = kind switch
         {
             Kind.Term => TermRecord.Decode(ref reader),
-            Kind.Commits => CommitsRecord.Decode(ref reader),
+            Kind.Commits => CommitsRecord.Decode(ref reader, BulkDeletionCodec.Read),
             Kind.Compaction => new CompactionRecord(reader.Varint()),
             Kind.Alarm => AlarmRecord.Decode(ref reader),
             Kind.PeerUrls => PeerUrlsRecord.Decode(ref reader),
@@ -115,7 +115,7 @@ public sealed record CommitsRecord(
         }
     }
 
-    internal static CommitsRecord Decode(ref ByteReader reader)
+    internal static CommitsRecord Decode(ref ByteReader reader, BulkDeletionCodec.Reader readBulkDeletion)
     {
         var first = reader.Varint();
         var commits = new IReadOnlyList<Effect>[Count(ref reader)];
@@ -124,7 +124,7 @@ public sealed record CommitsRecord(
             var effects = new Effect[Count(ref reader)];
             for (var j = 0; j < effects.Length; j++)
             {
-                effects[j] = DecodeEffect(ref reader, first + i);
+                effects[j] = DecodeEffect(ref reader, first + i, readBulkDeletion);
             }
 
             commits[i] = effects;
@@ -139,12 +139,12 @@ public sealed record CommitsRecord(
         return new CommitsRecord(first, commits, changes);
     }
 
-    private static Effect DecodeEffect(ref ByteReader reader, long revision)
+    private static Effect DecodeEffect(ref ByteReader reader, long revision, BulkDeletionCodec.Reader readBulkDeletion)
     {
         var kind = reader.Byte();
         if (kind == DeleteMany)
         {
-            return new Effect(true, new KeyValue { ModRevision = revision }, 0, null, BulkDeletionCodec.Read(ref reader));
+            return new Effect(true, new KeyValue { ModRevision = revision }, 0, null, readBulkDeletion(ref reader));
         }
 
         if (kind > DeleteMany)

@@ -2,6 +2,7 @@ using Google.Protobuf;
 using Granary.Mvcc.Auth;
 using Granary.Mvcc.Keys;
 using Granary.Protos;
+using Granary.Storage.Migrations;
 using Granary.Storage.Stores;
 
 namespace Granary.Storage.Replicas;
@@ -25,11 +26,6 @@ public sealed record ReplicaState(
     RangeMap? Ranges,
     IReadOnlyList<AlarmMember> Alarms)
 {
-    private const byte Format = 5;
-
-    // Of a store that is being filled from a snapshot.
-    private const byte Unfinished = 0;
-
     public static readonly ReplicaState Initial = new(0, 0, 1, -1, 0, 0, null, []);
 
     /// <summary>Commits that are visible, but that the store has not done with; by revision.</summary>
@@ -44,7 +40,7 @@ public sealed record ReplicaState(
     /// <summary>By which URLs other members reach this one; null for those that its settings name.</summary>
     public IReadOnlyList<string>? PeerUrls { get; init; }
 
-    private static ReadOnlySpan<byte> StateKey => "state"u8;
+    internal static ReadOnlySpan<byte> StateKey => "state"u8;
 
     private static ReadOnlySpan<byte> RangesKey => "ranges"u8;
 
@@ -79,16 +75,16 @@ public sealed record ReplicaState(
         {
             var reader = new ByteReader(value);
             var format = reader.Byte();
-            if (format == Unfinished)
+            if (format == StoreFormat.Unfinished)
             {
                 throw new InvalidDataException(
                     "the store is what an interrupted restore left: remove the directory, then restore or import again");
             }
 
-            if (format != Format)
+            if (format != StoreFormat.Current)
             {
                 throw new InvalidDataException(
-                    $"the store has format {format}, and this program reads format {Format}: take a snapshot with the version that wrote it, and restore that");
+                    $"the store has format {format}, and this program reads format {StoreFormat.Current}: take a snapshot with the version that wrote it, and restore that");
             }
 
             return new ReplicaState(
@@ -103,18 +99,18 @@ public sealed record ReplicaState(
     }
 
     internal static bool IsUnfinished(IStoreSnapshot snapshot) =>
-        snapshot.Read(Family.Meta, StateKey, 0, static (value, _) => value.ToArray()) is [Unfinished, ..];
+        snapshot.Read(Family.Meta, StateKey, 0, static (value, _) => value.ToArray()) is [StoreFormat.Unfinished, ..];
 
     /// <summary>A store that was marked as unfinished is an empty one.</summary>
     internal static void StoreInitial(IStoreBatch batch) => batch.Delete(Family.Meta, StateKey);
 
     /// <summary>Marks a store as unfinished: nobody opens it until a state is stored.</summary>
-    internal static void StoreUnfinished(IStoreBatch batch) => batch.Put(Family.Meta, StateKey, [Unfinished]);
+    internal static void StoreUnfinished(IStoreBatch batch) => batch.Put(Family.Meta, StateKey, [StoreFormat.Unfinished]);
 
     internal void Store(IStoreBatch batch, ByteWriter scratch, bool withRanges, bool withMembers)
     {
         scratch.Clear();
-        scratch.Byte(Format);
+        scratch.Byte(StoreFormat.Current);
         scratch.Varint(AppliedIndex);
         scratch.Varint(Term);
         scratch.Varint(Revision);

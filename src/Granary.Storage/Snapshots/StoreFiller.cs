@@ -149,7 +149,7 @@ internal sealed class StoreFiller : IDisposable
         }
 
         _store.Flush();
-        state.Store(_batch, _value, withRanges: false, withMembers: true);
+        state.Store(_batch, _value, withRanges: true, withMembers: true);
         _store.Write(_batch);
         _store.Flush();
     }

@@ -15,8 +15,8 @@ namespace Granary.Log.Engines.Embedded;
 internal readonly record struct SegmentHeader(Guid LogId, long FirstIndex, long SegmentBytes)
 {
     public const int Bytes = 4096;
+    public const uint Version = 1;
 
-    private const uint Version = 1;
     private const int CrcOffset = 8;
     private const int VersionOffset = 12;
     private const int LogIdOffset = 16;
@@ -56,6 +56,12 @@ internal readonly record struct SegmentHeader(Guid LogId, long FirstIndex, long 
         var version = BinaryPrimitives.ReadUInt32LittleEndian(block[VersionOffset..]);
         return version == Version ? null : $"the segment has format version {version}, this program reads version {Version}";
     }
+
+    /// <summary>The format version of an intact header of any release; null if the block is not one.</summary>
+    public static uint? VersionOf(ReadOnlySpan<byte> block) =>
+        block.StartsWith(Magic) && BinaryPrimitives.ReadUInt32LittleEndian(block[CrcOffset..]) == Checksum(block)
+            ? BinaryPrimitives.ReadUInt32LittleEndian(block[VersionOffset..])
+            : null;
 
     private static uint Checksum(ReadOnlySpan<byte> block)
     {

@@ -27,6 +27,12 @@ internal static unsafe partial class Native
     public static partial nint rocksdb_open_for_read_only_column_families(nint options, byte* name, int count, byte** familyNames, nint* familyOptions, nint* families, byte failsOnLog, byte** error);
 
     [LibraryImport(Library)]
+    public static partial byte** rocksdb_list_column_families(nint options, byte* name, nuint* count, byte** error);
+
+    [LibraryImport(Library)]
+    public static partial void rocksdb_list_column_families_destroy(byte** list, nuint count);
+
+    [LibraryImport(Library)]
     public static partial void rocksdb_column_family_handle_destroy(nint family);
 
     [LibraryImport(Library)]
