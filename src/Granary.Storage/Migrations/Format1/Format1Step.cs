@@ -1,5 +1,4 @@
-using Granary.Mvcc.Evaluation;
-using Granary.Mvcc.Keys;
+using Google.Protobuf;
 using Granary.Storage.Replicas;
 using Granary.Storage.Snapshots;
 using Granary.Storage.Stores;
@@ -78,7 +77,7 @@ internal sealed class Format1Step : IMigrationStep
 
         var old = new Format1Store(source);
         using var copy = target.Snapshot();
-        using IPairCursor copied = new LatestCursor(copy, KeyRange.All, long.MaxValue, []);
+        using var copied = copy.ScanOnce(Family.Latest);
         long keys = 0;
         long superseded = 0;
         long scanned = 0;
@@ -89,7 +88,7 @@ internal sealed class Format1Step : IMigrationStep
             if (end == Format1Store.NotSuperseded)
             {
                 keys++;
-                if (!copied.MoveNext(CancellationToken.None) || !copied.Read(withValue: true).Equals(version))
+                if (!copied.MoveNext() || !PairCodec.Read(LatestEntry.PairOf(copied.Value), ByteString.CopyFrom(copied.Key)).Equals(version))
                 {
                     throw new InvalidDataException($"the copy differs from the old store at the key with mod revision {version.ModRevision}");
                 }
