@@ -1,0 +1,62 @@
+using System.Formats.Tar;
+using System.Globalization;
+using ZstdSharp;
+
+namespace Granary.Upgrade.Fixtures;
+
+/// <summary>
+/// Data that a released build wrote (<c>NAME.tar.zst</c>) and the content that this build served from it (<c>NAME.txt</c>). The archive holds the data
+/// directory as <c>data</c> and, for the postgres engine, a dump of the database.
+/// </summary>
+/// <param name="Release">The folder, <c>format-N-COMMIT</c>.</param>
+/// <param name="Name">One of the constants of this type.</param>
+public sealed record Fixture(string Release, string Name)
+{
+    public const string Stopped = "stopped";
+    public const string Killed = "killed";
+    public const string Authenticated = "authenticated";
+    public const string Postgres = "postgres";
+
+    public const string DumpFile = "postgres.sql";
+
+    private const string ArchiveExtension = ".tar.zst";
+    private const int CompressionLevel = 19;
+
+    public static string Root => Path.Combine(Repository.Root, "tests", "Granary.Upgrade.Tests", "Fixtures");
+
+    public static IReadOnlyList<Fixture> All =>
+    [
+        .. Directory.GetFiles(Root, "*" + ArchiveExtension, SearchOption.AllDirectories).Order(StringComparer.Ordinal)
+            .Select(static path => new Fixture(Path.GetFileName(Path.GetDirectoryName(path))!, Path.GetFileName(path)[..^ArchiveExtension.Length])),
+    ];
+
+    public byte Format => byte.Parse(Release.Split('-')[1], CultureInfo.InvariantCulture);
+
+    private string ArchivePath => Path.Combine(Root, Release, Name + ArchiveExtension);
+
+    private string ContentPath => Path.Combine(Root, Release, Name + ".txt");
+
+    /// <summary>The lines that <see cref="Content"/> read from the released build.</summary>
+    public string[] ExpectedContent() => File.ReadAllLines(ContentPath);
+
+    public void ExtractTo(string directory)
+    {
+        using var archive = new TarReader(new DecompressionStream(File.OpenRead(ArchivePath), leaveOpen: false));
+        while (archive.GetNextEntry() is { } entry)
+        {
+            SparseFile.Write(Path.Combine(directory, entry.Name), entry.DataStream ?? Stream.Null);
+        }
+    }
+
+    internal void Save(string directory, IEnumerable<string> content)
+    {
+        Directory.CreateDirectory(Path.Combine(Root, Release));
+        File.WriteAllLines(ContentPath, content);
+        using var archive = new TarWriter(new CompressionStream(File.Create(ArchivePath), CompressionLevel, leaveOpen: false));
+        foreach (var path in Directory.GetFiles(directory, "*", SearchOption.AllDirectories).Order(StringComparer.Ordinal))
+        {
+            using var file = File.OpenRead(path);
+            archive.WriteEntry(new UstarTarEntry(TarEntryType.RegularFile, Path.GetRelativePath(directory, path)) { DataStream = file });
+        }
+    }
+}

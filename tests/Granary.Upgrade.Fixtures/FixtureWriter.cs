@@ -1,0 +1,160 @@
+using Granary.Storage.Stores.Rocks;
+using Grpc.Core;
+
+namespace Granary.Upgrade.Fixtures;
+
+/// <summary>Has the build that <see cref="GranaryProgram.UnderTest"/> names write each fixture that it supports, and records the content that it serves.</summary>
+internal sealed class FixtureWriter(string commit, string seedSnapshot, CancellationToken cancellationToken)
+{
+    private const int KillAttempts = 30;
+
+    private static readonly string[] WorkloadFlags = [$"--initial-range-splits={FixtureFlags.RangeSplits}", $"--max-txn-ops={Workload.BulkKeys}"];
+
+    public static async Task WriteAll(string commit, CancellationToken cancellationToken)
+    {
+        // The first release has no auth API, so users and roles come from a restored etcd snapshot.
+        await using var etcd = await Server.Start(Product.Etcd, cancellationToken, "--bcrypt-cost=4");
+        await new Workload(etcd.Channel.CreateCallInvoker(), cancellationToken).Seed();
+        var writer = new FixtureWriter(commit, Path.Combine(etcd.Home, "seed.db"), cancellationToken);
+        await writer.WriteAll(etcd);
+    }
+
+    private async Task WriteAll(Server seed)
+    {
+        Require(await Tool.Etcdctl(seed, cancellationToken, "snapshot", "save", seedSnapshot));
+        var help = Require(await Tool.Granary(cancellationToken, "serve", "--help"));
+        await WriteStopped(Fixture.Stopped);
+        await WriteKilled();
+        if (help.Contains("--auth-token", StringComparison.Ordinal))
+        {
+            await WriteStopped(Fixture.Authenticated);
+        }
+
+        if (help.Contains("--postgres", StringComparison.Ordinal))
+        {
+            await WritePostgres();
+        }
+    }
+
+    private async Task WriteStopped(string name)
+    {
+        await using var server = await StartRestored(FixtureFlags.Embedded);
+        var channel = server.Channel.CreateCallInvoker();
+        if (name == Fixture.Authenticated)
+        {
+            await Accounts.Add(channel, "bob", "queue-reader", readablePrefix: "q", cancellationToken);
+            await new Auth.AuthClient(channel).AuthEnableAsync(new AuthEnableRequest(), cancellationToken: cancellationToken);
+            channel = await Accounts.LogIn(channel, Accounts.Root, cancellationToken);
+        }
+
+        await RunWholeWorkload(channel, updatesMember: true);
+        var content = await Record(server, channel);
+        await server.Stop(cancellationToken);
+        Save(name, server, content);
+    }
+
+    /// <summary>The store is flushed in the middle of a bulk deletion, and the log has a new term and more writes after that.</summary>
+    private async Task WriteKilled()
+    {
+        // The flush races with the deletion that it is meant to interrupt.
+        for (var attempt = 0; attempt < KillAttempts; attempt++)
+        {
+            await using var server = await StartRestored(FixtureFlags.Embedded);
+            var workload = new Workload(server.Channel.CreateCallInvoker(), cancellationToken);
+            await workload.ApproachFlush();
+            await workload.History();
+            var deletion = await workload.BulkDeletions();
+            await Eventually.Holds("the store is flushed", () => Task.FromResult(HasFlushed(server, deletion)), TimeSpan.FromMinutes(1), cancellationToken);
+            await server.Kill(cancellationToken);
+
+            await server.StartAgain(cancellationToken);
+            await new Workload(server.Channel.CreateCallInvoker(), cancellationToken).Tail(updatesMember: true);
+            var content = await Record(server, server.Channel.CreateCallInvoker());
+            await server.Kill(cancellationToken);
+            if (StoredState.Of(server.DataDirectory) is { HasUnfinishedDeletion: true, Term: 1 } stored && stored.Revision == deletion)
+            {
+                Save(Fixture.Killed, server, content);
+                return;
+            }
+        }
+
+        throw new InvalidOperationException($"In {KillAttempts} attempts the store was never flushed during the bulk deletion.");
+    }
+
+    /// <summary>A cluster that starts from a restored directory stores that state as its first base snapshot, so the dump has one, and log records after it.</summary>
+    private async Task WritePostgres()
+    {
+        await using var database = await PostgresServer.Start(cancellationToken);
+        await using var server = await StartRestored(FixtureFlags.Postgres(database));
+        await RunWholeWorkload(server.Channel.CreateCallInvoker(), updatesMember: false);
+        var content = await Record(server, server.Channel.CreateCallInvoker());
+        await server.Stop(cancellationToken);
+
+        var program = Path.Combine(await Repository.Tool("get-postgres", cancellationToken), "pg_dump");
+        var dump = Require(await Tool.End(
+            Tool.Start(program, ["--host=127.0.0.1", $"--port={database.Port}", "--username=granary", "--schema=granary", "--no-owner", "--inserts", "postgres"]),
+            cancellationToken));
+
+        // Without psql's meta-commands, any driver can load it.
+        await File.WriteAllLinesAsync(Path.Combine(server.Home, Fixture.DumpFile), dump.Split('\n').Where(static line => !line.StartsWith('\\')), cancellationToken);
+        Save(Fixture.Postgres, server, content);
+    }
+
+    private async Task<Server> StartRestored(string[] engine)
+    {
+        var server = Server.NotStarted(Product.Granary, [.. engine, .. WorkloadFlags]);
+        Require(await Tool.Granary(cancellationToken, "snapshot", "restore", seedSnapshot, "--data-dir", server.DataDirectory));
+        await server.StartAgain(cancellationToken);
+        return server;
+    }
+
+    private async Task RunWholeWorkload(CallInvoker channel, bool updatesMember)
+    {
+        var workload = new Workload(channel, cancellationToken);
+        await workload.History();
+        await workload.BulkDeletions();
+        await workload.Tail(updatesMember);
+    }
+
+    private async Task<List<string>> Record(Server server, CallInvoker channel)
+    {
+        var content = new Content(channel, cancellationToken);
+        var lines = await content.ReadData();
+        try
+        {
+            return [.. lines, .. await content.ReadAuth()];
+        }
+        catch (RpcException exception) when (exception.StatusCode == StatusCode.Unimplemented)
+        {
+            // A build without the auth API still exports users and roles in its snapshots, which etcd can read.
+            await using var etcd = Server.NotStarted(Product.Etcd);
+            var snapshot = Path.Combine(etcd.Home, "export.db");
+            Require(await Tool.Etcdctl(server, cancellationToken, "snapshot", "save", snapshot));
+            Require(await Tool.Etcdutl(cancellationToken, "snapshot", "restore", snapshot, "--data-dir", etcd.DataDirectory));
+            await etcd.StartAgain(cancellationToken);
+            return [.. lines, .. await new Content(etcd.Channel.CreateCallInvoker(), cancellationToken).ReadAuth()];
+        }
+    }
+
+    private void Save(string name, Server server, List<string> content)
+    {
+        var fixture = new Fixture($"format-{StoredState.Of(server.DataDirectory).Format}-{commit}", name);
+        fixture.Save(server.Home, content);
+        Console.WriteLine($"wrote {fixture.Release}/{name}");
+    }
+
+    private static bool HasFlushed(Server server, long revision)
+    {
+        try
+        {
+            return StoredState.Of(server.DataDirectory).Revision >= revision;
+        }
+        catch (StoreDamagedException)
+        {
+            // The running server has just replaced a file.
+            return false;
+        }
+    }
+
+    private static string Require(Tool run) => run.ExitCode == 0 ? run.Output : throw new InvalidOperationException(run.All);
+}

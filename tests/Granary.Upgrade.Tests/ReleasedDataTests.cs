@@ -1,0 +1,130 @@
+using Google.Protobuf;
+using Granary.Storage.Migrations;
+using Granary.Storage.Replicas;
+using Granary.Storage.Stores.Rocks;
+using Grpc.Core;
+
+namespace Granary.Upgrade.Tests;
+
+/// <summary>Today's server serves the data of every release as that release did.</summary>
+public sealed class ReleasedDataTests
+{
+    private static CancellationToken Stop => TestContext.Current.CancellationToken;
+
+    public static TheoryData<string, string> Fixtures => [.. Fixture.All.Select(static fixture => (fixture.Release, fixture.Name))];
+
+    [Theory]
+    [MemberData(nameof(Fixtures))]
+    public async Task A_fixture_is_served_whole_and_keeps_new_writes_over_a_restart(string release, string name)
+    {
+        var fixture = new Fixture(release, name);
+        await using var database = name == Fixture.Postgres ? await PostgresServer.Start(Stop) : null;
+        await using var data = DataCopy.Of(fixture, database is null ? null : FixtureFlags.Postgres(database));
+        AssertIsWhatItsNameSays(fixture, StoredState.Of(data.Root));
+        if (database is not null)
+        {
+            await database.Execute(await File.ReadAllTextAsync(Path.Combine(data.Server.Home, Fixture.DumpFile), Stop), Stop);
+            Assert.Equal(1L, await database.Execute("SELECT count(*) FROM granary.snapshot", Stop));
+        }
+
+        // A migration runs in the program under test, which may be the native build. Opening the current format needs no process of its own.
+        List<string> written;
+        await using (var server = await (fixture.Format < StoreFormat.Current ? data.StartProcess(Stop) : data.StartHost(Stop)))
+        {
+            var isAuthenticated = name == Fixture.Authenticated;
+            Assert.Equal(fixture.ExpectedContent(), await ReadAll(isAuthenticated ? await Accounts.LogIn(server.Calls, Accounts.Root, Stop) : server.Calls));
+            written = await ReadAll(await Write(server.Calls, isAuthenticated));
+        }
+
+        AssertIsConsistentAndSplit(data);
+
+        if (database is not null)
+        {
+            // Without its replica the member starts from the release's base snapshot and log records.
+            Directory.Delete(data.Root, recursive: true);
+        }
+
+        await using var host = await data.StartHost(Stop);
+        Assert.Equal(written, await ReadAll(await Accounts.LogIn(host.Calls, Accounts.Root, Stop)));
+    }
+
+    [Fact]
+    public async Task A_hosted_server_migrates_too()
+    {
+        await using var data = DataCopy.Of(DataCopy.Format1Killed);
+        await using var host = await data.StartHost(Stop);
+        Assert.Equal(DataCopy.Format1Killed.ExpectedContent(), await ReadAll(host.Calls));
+    }
+
+    [Fact]
+    public void Every_released_format_has_fixtures_and_every_earlier_one_a_step()
+    {
+        byte[] supported = [.. MigrationSteps.All.Select(static step => step.Format), StoreFormat.Current];
+        foreach (var name in (string[])[Fixture.Stopped, Fixture.Killed])
+        {
+            var covered = Fixture.All.Where(fixture => fixture.Name == name).Select(static fixture => fixture.Format).Distinct().Order().ToArray();
+            Assert.True(
+                supported.SequenceEqual(covered),
+                $"The steps and the current format are [{string.Join(", ", supported)}], but there are '{name}' fixtures of [{string.Join(", ", covered)}]. " +
+                "See \"Changing the format\" in src/README.md.");
+        }
+    }
+
+    private static void AssertIsWhatItsNameSays(Fixture fixture, StoredState stored)
+    {
+        Assert.Equal(fixture.Format, stored.Format);
+        if (fixture.Name == Fixture.Killed)
+        {
+            // The log tail holds commits and the record that starts term 2.
+            Assert.NotEqual(Content.RevisionLine(stored.Revision), fixture.ExpectedContent()[0]);
+            Assert.Equal(1, stored.Term);
+            Assert.True(stored.HasUnfinishedDeletion);
+        }
+    }
+
+    private static void AssertIsConsistentAndSplit(DataCopy data)
+    {
+        Assert.False(Directory.Exists(data.Migration.Work));
+        using var store = new RocksStore(new RocksStoreOptions { Directory = data.Migration.Store, ReadOnly = true });
+        var check = ReplicaCheck.Run(store, progress: null, Stop);
+        Assert.Empty(check.Findings);
+        var ranges = check.State.Ranges!;
+        Assert.Equal(FixtureFlags.RangeSplits, string.Join(',', Enumerable.Range(1, ranges.Count - 1).Select(i => ranges.StartAt(i).ToStringUtf8())));
+    }
+
+    private static async Task<List<string>> ReadAll(CallInvoker server)
+    {
+        var content = new Content(server, Stop);
+        return [.. await content.ReadData(), .. await content.ReadAuth()];
+    }
+
+    /// <summary>Uses the stored passwords, permissions, alarm, lease and history in new writes. Returns root's channel; authentication is on afterwards.</summary>
+    private static async Task<CallInvoker> Write(CallInvoker server, bool isAuthenticated)
+    {
+        if (!isAuthenticated)
+        {
+            await new Auth.AuthClient(server).AuthEnableAsync(new AuthEnableRequest(), cancellationToken: Stop);
+        }
+
+        var reader = new KV.KVClient(await Accounts.LogIn(server, Accounts.Reader, Stop));
+        Assert.Single((await reader.RangeAsync(new RangeRequest { Key = ByteString.CopyFromUtf8("app/a") }, cancellationToken: Stop)).Kvs);
+        var hot = new RangeRequest { Key = ByteString.CopyFromUtf8("hot") };
+        Assert.Equal(StatusCode.PermissionDenied, (await Assert.ThrowsAsync<RpcException>(async () => await reader.RangeAsync(hot, cancellationToken: Stop))).StatusCode);
+
+        var root = await Accounts.LogIn(server, Accounts.Root, Stop);
+        var maintenance = new Maintenance.MaintenanceClient(root);
+        var alarm = Assert.Single((await maintenance.AlarmAsync(new AlarmRequest(), cancellationToken: Stop)).Alarms);
+        await maintenance.AlarmAsync(
+            new AlarmRequest { Action = AlarmRequest.Types.AlarmAction.Deactivate, Alarm = alarm.Alarm, MemberID = alarm.MemberID }, cancellationToken: Stop);
+
+        var kv = new KV.KVClient(root);
+        var before = await kv.RangeAsync(hot, cancellationToken: Stop);
+        var put = await kv.PutAsync(new PutRequest { Key = hot.Key, Value = ByteString.CopyFromUtf8("upgraded"), PrevKv = true }, cancellationToken: Stop);
+        Assert.Equal((before.Header.Revision + 1, before.Kvs[0]), (put.Header.Revision, put.PrevKv));
+
+        await new Lease.LeaseClient(root).LeaseRevokeAsync(new LeaseRevokeRequest { ID = 1 }, cancellationToken: Stop);
+        Assert.Empty((await kv.RangeAsync(new RangeRequest { Key = ByteString.CopyFromUtf8("restored/leased") }, cancellationToken: Stop)).Kvs);
+        await kv.CompactAsync(new CompactionRequest { Revision = before.Header.Revision, Physical = true }, cancellationToken: Stop);
+        return root;
+    }
+}
