@@ -238,6 +238,9 @@ public sealed class LeaseTests(DefaultPair pair) : ConformanceTest(pair), IClass
             using var leave = new CancellationTokenSource();
             var waiting = client.LockAsync(new LockRequest { Name = Bytes("l"), Lease = Id + 1 }, cancellationToken: leave.Token);
             await Eventually.Holds("it waits", async () => (await kv.RangeAsync(Range("l/", "l0"), cancellationToken: Cancellation)).Count == 2, Generous, Cancellation);
+
+            // etcd leaves the key behind if the cancellation overtakes the result of the waiter's own write. A later write orders the two.
+            await kv.PutAsync(Put("later"), cancellationToken: Cancellation);
             await leave.CancelAsync();
             await Eventually.Holds("its key is gone", async () => (await kv.RangeAsync(Range("l/", "l0"), cancellationToken: Cancellation)).Count == 1, Generous, Cancellation);
             await Assert.ThrowsAsync<RpcException>(async () => await waiting);

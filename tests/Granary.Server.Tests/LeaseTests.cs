@@ -1,11 +1,13 @@
 using System.Collections.Concurrent;
 using System.Diagnostics;
+using System.Diagnostics.Metrics;
 using Google.Protobuf;
 using Granary.Protos;
 using Granary.Protos.Concurrency;
 using Granary.Server.Configuration;
 using Granary.Testing;
 using Grpc.Core;
+using Microsoft.Extensions.DependencyInjection;
 
 namespace Granary.Server.Tests;
 
@@ -156,6 +158,47 @@ public sealed class LeaseTests
         var error = await Assert.ThrowsAsync<RpcException>(() => second.WaitAsync(Generous, Stop));
         Assert.Equal("mutex: session is expired", error.Status.Detail);
         Assert.Equal("l/3", (await third.WaitAsync(Generous, Stop)).Key.ToStringUtf8());
+    }
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task A_waiter_that_cancels_while_its_key_is_being_written_leaves_no_key(bool isElection)
+    {
+        const int Waiters = 100;
+        await using var server = await InProcessServer.Start(Stop, static options => options with { Engine = Engine.Embedded });
+        var leases = new Lease.LeaseClient(server.Channel);
+        var locks = new Protos.Concurrency.Lock.LockClient(server.Channel);
+        var elections = new Election.ElectionClient(server.Channel);
+        await locks.LockAsync(new LockRequest { Name = Key("l") }, cancellationToken: Stop);
+
+        // The batch has been evaluated when this is recorded, and its flush has not begun.
+        CancellationTokenSource? leaving = null;
+        var meters = server.Services.GetRequiredService<IMeterFactory>();
+        using var listener = new MeterListener
+        {
+            InstrumentPublished = (instrument, listener) =>
+            {
+                if (instrument.Meter.Scope == meters && instrument.Name == "granary.batch.requests")
+                {
+                    listener.EnableMeasurementEvents(instrument);
+                }
+            },
+        };
+        listener.SetMeasurementEventCallback<int>((_, _, _, _) => Interlocked.Exchange(ref leaving, null)?.Cancel());
+        listener.Start();
+        for (var id = 1; id <= Waiters; id++)
+        {
+            await leases.LeaseGrantAsync(new LeaseGrantRequest { ID = id, TTL = 600 }, cancellationToken: Stop);
+            var revision = server.Replica.State.Revision;
+            var leave = leaving = new CancellationTokenSource();
+            await Assert.ThrowsAsync<RpcException>(() => isElection
+                ? elections.CampaignAsync(new CampaignRequest { Name = Key("l"), Lease = id }, cancellationToken: leave.Token).ResponseAsync
+                : locks.LockAsync(new LockRequest { Name = Key("l"), Lease = id }, cancellationToken: leave.Token).ResponseAsync);
+            await Eventually.Holds("its key is put and deleted", () => Task.FromResult(server.Replica.State.Revision == revision + 2), Generous, Stop);
+        }
+
+        await Waits(server, 1);
     }
 
     [Fact]

@@ -35,7 +35,10 @@ internal sealed class ElectionService(
                 }
 
                 hasEntered = true;
-                await waiting.ForTurn(request.Name, createRevision, () => callers.Of(context), cancellationToken);
+                if (!Waiting.IsFirst(entered, createRevision))
+                {
+                    await waiting.ForTurn(request.Name, createRevision, () => callers.Of(context), cancellationToken);
+                }
             }
             catch when (!hasEntered || cancellationToken.IsCancellationRequested)
             {

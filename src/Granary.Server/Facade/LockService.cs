@@ -28,6 +28,12 @@ internal sealed class LockService(Callers callers, Keyspace keyspace, KvService 
             {
                 var entered = await waiting.Enter(request.Name, key, ByteString.Empty, lease, caller, cancellationToken);
                 isNew = true;
+                if (request.Lease == 0)
+                {
+                    // No retry can share a lease that was granted for this call.
+                    cancellationToken.ThrowIfCancellationRequested();
+                }
+
                 return await Acquire(request.Name, key, entered, () => callers.Of(context), cancellationToken);
             }
             catch when (isNew)
@@ -61,7 +67,7 @@ internal sealed class LockService(Callers callers, Keyspace keyspace, KvService 
     private async Task<LockResponse> Acquire(ByteString name, ByteString key, TxnResponse entered, Func<Caller> findCaller, CancellationToken cancellationToken)
     {
         var createRevision = entered.Succeeded ? entered.Header.Revision : entered.Responses[0].ResponseRange.Kvs[0].CreateRevision;
-        if (entered.Responses[1].ResponseRange.Kvs is [var oldest, ..] && oldest.CreateRevision == createRevision)
+        if (Waiting.IsFirst(entered, createRevision))
         {
             return new LockResponse { Header = entered.Header, Key = key };
         }

@@ -37,6 +37,10 @@ internal sealed class Waiting(Keyspace keyspace, KvService kv, Watches watches, 
     public Task<TxnResponse> Enter(ByteString name, ByteString key, ByteString value, long lease, Caller caller, CancellationToken cancellationToken)
     {
         var oldest = new RequestOp { RequestRange = Oldest(name) };
+        cancellationToken.ThrowIfCancellationRequested();
+
+        // A canceled write may still commit, and the caller would not know to remove its key. That key would block every later waiter for as long
+        // as the client renews the lease, so the txn is awaited to its end.
         return kv.Txn(
             new TxnRequest
             {
@@ -45,8 +49,15 @@ internal sealed class Waiting(Keyspace keyspace, KvService kv, Watches watches, 
                 Failure = { new RequestOp { RequestRange = new RangeRequest { Key = key } }, oldest },
             },
             caller,
-            cancellationToken);
+            CancellationToken.None);
     }
+
+    /// <summary>
+    /// Whether <see cref="Enter"/> found no older key. Such a key stays even if its call was canceled meanwhile: a retry with the same lease may already
+    /// have been told that it holds the lock.
+    /// </summary>
+    public static bool IsFirst(TxnResponse entered, long createRevision) =>
+        entered.Responses[1].ResponseRange.Kvs is [var oldest, ..] && oldest.CreateRevision == createRevision;
 
     public static RangeRequest Oldest(ByteString name) => new()
     {
