@@ -107,6 +107,41 @@ public sealed class RefusalTests
         Assert.Equal(1, StoredState.Of(data.Root).Format);
     }
 
+    [Fact]
+    public async Task A_store_that_is_a_mount_point_is_refused_before_it_is_copied()
+    {
+        await using var data = DataCopy.Of(DataCopy.Format1Killed);
+        var elsewhere = Path.Combine(data.Server.Home, "elsewhere");
+        Directory.Move(data.Migration.Store, elsewhere);
+        using var disk = SmallDisk.Over(Directory.CreateDirectory(data.Migration.Store).FullName, mebibytes: 64);
+        Array.ForEach(Directory.GetFiles(elsewhere), file => File.Copy(file, Path.Combine(data.Migration.Store, Path.GetFileName(file))));
+
+        var refusal = await Assert.ThrowsAsync<InvalidOperationException>(() => data.StartHost(Stop));
+
+        Assert.Contains("mount point", refusal.Message, StringComparison.Ordinal);
+        Assert.Equal("store", data.Layout);
+    }
+
+    [Fact]
+    public async Task A_swap_that_a_newer_release_began_is_not_completed()
+    {
+        await using var data = DataCopy.Of(Current);
+        await using var newer = DataCopy.Of(Current);
+        SetStoreFormat(newer, StoreFormat.Current + 1);
+        Directory.CreateDirectory(data.Migration.Work);
+        Directory.Move(data.Migration.Store, Path.Combine(data.Migration.Work, "old"));
+        Directory.Move(newer.Migration.Store, Path.Combine(data.Migration.Work, "new"));
+        await AssertHostRefuses(data, Newer);
+    }
+
+    [Fact]
+    public async Task Other_files_in_the_migration_directory_are_not_deleted()
+    {
+        await using var data = DataCopy.Of(Current);
+        await File.WriteAllTextAsync(Path.Combine(Directory.CreateDirectory(data.Migration.Work).FullName, "backup.db"), "an operator's file", Stop);
+        await AssertHostRefuses(data, "reserved for migrations", "backup.db");
+    }
+
     private static async Task AssertHostRefuses(DataCopy data, params string[] reasons)
     {
         var before = DataCopy.Fingerprint(data.Root);

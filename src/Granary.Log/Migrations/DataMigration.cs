@@ -47,10 +47,13 @@ public sealed partial class DataMigration
     /// <summary>Whether <see cref="Run"/> has work to do: the store has an earlier format, or a migration was interrupted. Writes nothing.</summary>
     /// <exception cref="UnsupportedFormatException">This build can neither open nor migrate the data.</exception>
     /// <exception cref="StoreDamagedException">The store's files cannot be read.</exception>
+    /// <exception cref="MigrationException">The work directory holds files that are not a migration's.</exception>
     public static bool IsRequired(MigrationOptions options)
     {
         SegmentLog.RefuseNewerFormat(options.Log);
-        return StoreFormat.RequiredStep(options.Store) is not null || Directory.Exists(options.Work);
+
+        // A swap that a newer release began is not completed: that would delete the only store that this build can read.
+        return StoreFormat.RequiredStep(new StoreSwap(options.Store, options.Work, options.Files).StoreAfterRecovery()) is not null || Directory.Exists(options.Work);
     }
 
     /// <summary>Recovers from an interrupted migration, then migrates the store if it has an earlier format.</summary>
@@ -69,11 +72,11 @@ public sealed partial class DataMigration
 
     private void Run()
     {
-        if (new DirectoryInfo(_options.Store).LinkTarget is not null)
+        if (new DirectoryInfo(_options.Store).LinkTarget is not null || DriveInfo.GetDrives().Any(drive => drive.Name == _options.Store))
         {
             throw new MigrationException(
-                $"{_options.Store} must be migrated, but it is a symbolic link, and the new store would end up on another disk. " +
-                "Nothing was changed. Replace the link with the directory for one start");
+                $"{_options.Store} must be migrated, but it is a symbolic link or a mount point, which the new store cannot replace. " +
+                "Nothing was changed. Make it an ordinary directory for one start");
         }
 
         var start = _options.Time.GetTimestamp();

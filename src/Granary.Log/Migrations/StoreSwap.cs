@@ -26,6 +26,18 @@ internal sealed class StoreSwap(string store, string work, ILogFiles files)
 
     private string Parent => Path.GetDirectoryName(store)!;
 
+    /// <summary>The store that is in place once <see cref="Recover"/> has run. Writes nothing.</summary>
+    /// <exception cref="MigrationException">The work directory holds something that no swap has put there, which must not be deleted.</exception>
+    public string StoreAfterRecovery()
+    {
+        if (Directory.Exists(work) && Directory.EnumerateFileSystemEntries(work).FirstOrDefault(entry => entry != New && entry != Old) is { } foreign)
+        {
+            throw new MigrationException($"{work} is reserved for migrations, but contains {Path.GetFileName(foreign)}. Nothing was changed. Move that elsewhere and start again");
+        }
+
+        return Directory.Exists(Old) && Directory.Exists(New) && !Directory.Exists(store) ? New : store;
+    }
+
     public void Begin()
     {
         Directory.CreateDirectory(New);

@@ -1,4 +1,5 @@
 using Granary.Log.Engines.Embedded;
+using Granary.Log.Migrations;
 using Granary.Server.Configuration;
 using Granary.Server.Import;
 using Granary.Storage.Bolt;
@@ -37,7 +38,8 @@ internal static class CommandErrors
             return Failed;
         }
         catch (Exception exception) when (exception is SettingsException or SnapshotRefusedException or IOException or UnauthorizedAccessException
-            or StoreDamagedException or RocksException or LogDamagedException or LogInUseException or InvalidDataException or UnsupportedFormatException)
+            or StoreDamagedException or RocksException or LogDamagedException or LogInUseException or InvalidDataException or UnsupportedFormatException
+            or MigrationException)
         {
             await Console.Error.WriteLineAsync($"granary: {exception.Message}");
             return Failed;
