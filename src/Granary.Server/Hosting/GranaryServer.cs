@@ -195,6 +195,9 @@ internal sealed partial class GranaryServer : IAsyncDisposable
         {
             // Whatever a service of the program's has thrown.
             await _app.DisposeAsync();
+
+            // Gauges read the store, so they are removed before it is closed.
+            _diagnostics.Meters.Dispose();
             var failed = _storage.Log.Failure is not null;
             _storage.Dispose();
             if (_hasStarted && !failed)

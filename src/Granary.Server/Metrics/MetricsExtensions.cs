@@ -23,13 +23,19 @@ internal static class MetricsExtensions
     private const int MostSeries = 100;
     private const int MostSeriesOfOthers = 500;
 
+    private static readonly string[] MeterNames =
+    [
+        KeyRangeMetrics.MeterName, CommitLogMetrics.Name, StorageMetrics.Name, HealthMetrics.MeterName, RpcMetrics.MeterName, ServerInstruments.MeterName,
+        ProcessInstruments.MeterName, "Microsoft.Orleans", "System.Runtime", "Microsoft.AspNetCore.Server.Kestrel",
+    ];
+
     /// <summary>Exports the meters of one server. Other servers in the process have factories of their own, whose meters are dropped here.</summary>
     /// <param name="services">The server's services.</param>
     /// <param name="meters">The server's meter factory. The caller disposes of it.</param>
     public static void AddGranaryMetrics(this IServiceCollection services, IMeterFactory meters)
     {
-        // A meter without a scope, such as the runtime's, describes the whole process.
-        bool IsOfAnotherHost(Instrument instrument) => instrument.Meter.Scope is { } scope && scope != meters;
+        // A meter without a scope, such as the runtime's, describes the whole process. Meters that an embedding application adds are its own choice.
+        bool IsOfAnotherHost(Instrument instrument) => instrument.Meter.Scope is { } scope && scope != meters && MeterNames.Contains(instrument.Meter.Name);
         bool IsOurs(Instrument instrument) => IsGranary(instrument, meters);
 
         services.AddSingleton(meters).AddMetrics();
@@ -38,10 +44,7 @@ internal static class MetricsExtensions
         services.AddOpenTelemetry().WithMetrics(metrics =>
         {
             metrics
-                .AddMeter(
-                    KeyRangeMetrics.MeterName, CommitLogMetrics.Name, StorageMetrics.Name, HealthMetrics.MeterName,
-                    RpcMetrics.MeterName, ServerInstruments.MeterName, ProcessInstruments.MeterName)
-                .AddMeter("Microsoft.Orleans", "System.Runtime", "Microsoft.AspNetCore.Server.Kestrel")
+                .AddMeter(MeterNames)
                 .SetMaxMetricStreams(2000)
                 .AddView(instrument =>
                     IsOurs(instrument) && instrument.Unit != Milliseconds ? Named(instrument, instrument.Name, EtcdNames.BoundsOf(instrument.Unit)) : null);
