@@ -164,6 +164,7 @@ public sealed class AdministrationTests
     }
 
     [Fact]
+    [Trait(Tier.Name, Tier.Full)]
     public async Task A_Granary_that_leads_is_found_and_hands_over()
     {
         await using var group = await PostgresGroup.Start(3, hasWires: false, diskMebibytes: null, Stop, "--election-timeout=10000");

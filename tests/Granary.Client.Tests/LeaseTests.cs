@@ -48,6 +48,7 @@ public sealed class LeaseTests(BothServers servers) : ClientTest(servers)
     }
 
     [Theory]
+    [Trait(Tier.Name, Tier.Full)]
     [InlineData(Product.Etcd)]
     [InlineData(Product.Granary)]
     public async Task A_lease_that_was_waited_for_is_held_as_long_as_any(Product product)
@@ -92,6 +93,7 @@ public sealed class LeaseTests(BothServers servers) : ClientTest(servers)
     }
 
     [Theory]
+    [Trait(Tier.Name, Tier.Full)]
     [InlineData(Product.Etcd)]
     [InlineData(Product.Granary)]
     public async Task A_lease_is_renewed_at_another_server_when_one_says_nothing(Product product)

@@ -3,6 +3,7 @@ using System.Diagnostics;
 namespace Granary.Client.Tests;
 
 /// <summary>The package, in the hands of a new user: the first example of its README is a program that uses it.</summary>
+[Trait(Tier.Name, Tier.Full)]
 public sealed class PackageTests : IDisposable
 {
     private const string Version = "0.0.0-test";
@@ -17,7 +18,7 @@ public sealed class PackageTests : IDisposable
 
     [Theory]
     [InlineData(false)]
-    [InlineData(true, Traits = [Tier.Name, Tier.Full])]
+    [InlineData(true)]
     public async Task The_example_of_the_client_runs_and_says_what_it_is_to_say(bool isNative)
     {
         await Pack("protos");
@@ -45,7 +46,6 @@ public sealed class PackageTests : IDisposable
     }
 
     [Fact]
-    [Trait(Tier.Name, Tier.Full)]
     public async Task The_example_of_the_server_is_one_with_a_grain_of_its_own()
     {
         foreach (var project in (string[])["protos", "src/Granary.Client", "src/Granary.Orleans", "src/Granary.Mvcc", "src/Granary.Storage", "src/Granary.Log", "src/Granary.Streams",

@@ -6,7 +6,7 @@ using Grpc.Core;
 namespace Granary.Cluster.Tests;
 
 /// <summary>Many large answers at once: they share a bounded memory, delay no small one, and the memory goes back to the system.</summary>
-[Trait(Tier.Name, Tier.Native)]
+[Trait(Tier.Name, Tier.Full)]
 public sealed class LargeAnswerTests
 {
     private const int Values = 50;

@@ -4,7 +4,7 @@ using Grpc.Core;
 namespace Granary.Cluster.Tests;
 
 /// <summary>How large a write may be is what <c>--max-request-bytes</c> says, as in etcd, and nothing else.</summary>
-[Trait(Tier.Name, Tier.Native)]
+[Trait(Tier.Name, Tier.Full)]
 public sealed class LargeRequestTests
 {
     private const int Puts = 90;

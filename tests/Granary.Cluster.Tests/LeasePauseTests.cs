@@ -5,7 +5,7 @@ using Grpc.Core;
 namespace Granary.Cluster.Tests;
 
 /// <summary>What becomes of leases while the server's process stands still: nothing.</summary>
-[Trait(Tier.Name, Tier.Native)]
+[Trait(Tier.Name, Tier.Full)]
 public sealed class LeasePauseTests
 {
     private const int TtlSeconds = 5;

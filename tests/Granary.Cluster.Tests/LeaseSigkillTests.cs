@@ -6,7 +6,7 @@ using Granary.Testing;
 namespace Granary.Cluster.Tests;
 
 /// <summary>What becomes of leases when the server is killed and started again.</summary>
-[Trait(Tier.Name, Tier.Native)]
+[Trait(Tier.Name, Tier.Full)]
 public sealed class LeaseSigkillTests
 {
     private const int Leases = 100;

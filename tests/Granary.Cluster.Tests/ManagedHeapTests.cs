@@ -3,6 +3,7 @@ using System.Net.Sockets;
 namespace Granary.Cluster.Tests;
 
 /// <summary>The server's process begins with room for requests in flight, and is otherwise what was started.</summary>
+[Trait(Tier.Name, Tier.Native)]
 public sealed class ManagedHeapTests
 {
     private const string Setting = "DOTNET_GCgen0size";

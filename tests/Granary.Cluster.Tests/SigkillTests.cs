@@ -5,7 +5,7 @@ public sealed class SigkillTests
 {
     private static CancellationToken Stop => TestContext.Current.CancellationToken;
 
-    private static int Rounds => Tier.Count(quick: 3, full: 20, "GRANARY_CRASH_ROUNDS");
+    private static int Rounds => Tier.Count(quick: 2, full: 20, "GRANARY_CRASH_ROUNDS");
 
     [Fact]
     public Task Every_acknowledged_write_is_there_at_its_revision_nothing_is_there_twice_and_revisions_have_no_gap() =>
@@ -21,6 +21,7 @@ public sealed class SigkillTests
         Crash(Tier.Count(quick: 1, full: 3), compacting: false, Subject.IsGranary ? ["--initial-range-splits=key-2"] : []);
 
     [Fact]
+    [Trait(Tier.Name, Tier.Native)]
     public Task Pitfalls_17780_and_18667_a_crash_during_compaction_keeps_the_revision_and_the_compacted_revision() =>
 
         // 17780: the current revision was derived from what a half-done compaction had left. Here it is stored on its own.

@@ -3,7 +3,7 @@ using Google.Protobuf;
 namespace Granary.Cluster.Tests;
 
 /// <summary>A watch whose client does not read costs a bounded memory, whatever passes meanwhile, and loses nothing.</summary>
-[Trait(Tier.Name, Tier.Native)]
+[Trait(Tier.Name, Tier.Full)]
 public sealed class SlowWatcherTests
 {
     private const int Puts = 6000;

@@ -31,7 +31,7 @@ public sealed class AccessTests(Browser browser) : ConsoleTest(browser)
     }
 
     [Fact]
-    [Trait(Tier.Name, Tier.Native)]
+    [Trait(Tier.Name, Tier.Full)]
     public async Task A_role_is_made_and_given_and_the_question_what_one_may_do_is_answered()
     {
         await Users();
@@ -62,7 +62,7 @@ public sealed class AccessTests(Browser browser) : ConsoleTest(browser)
     }
 
     [Fact]
-    [Trait(Tier.Name, Tier.Native)]
+    [Trait(Tier.Name, Tier.Full)]
     public async Task Whose_token_is_not_good_any_more_signs_in_again()
     {
         var page = await SignedInBeforeARestart();
@@ -72,7 +72,7 @@ public sealed class AccessTests(Browser browser) : ConsoleTest(browser)
     }
 
     [Fact]
-    [Trait(Tier.Name, Tier.Native)]
+    [Trait(Tier.Name, Tier.Full)]
     public async Task A_refusal_that_comes_late_signs_nobody_out()
     {
         var page = await SignedInBeforeARestart();

@@ -1,7 +1,7 @@
 namespace Granary.Console.Tests;
 
 /// <summary>A browser that shows a client certificate.</summary>
-[Trait(Tier.Name, Tier.Native)]
+[Trait(Tier.Name, Tier.Full)]
 public sealed class CertificateTests(Browser browser) : IDisposable
 {
     private readonly string _directory = Directory.CreateTempSubdirectory("granary-console-").FullName;

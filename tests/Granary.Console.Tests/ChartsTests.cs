@@ -5,7 +5,7 @@ using System.Text.RegularExpressions;
 namespace Granary.Console.Tests;
 
 /// <summary>The last hour of a server, as it is given out and as it is drawn.</summary>
-[Trait(Tier.Name, Tier.Native)]
+[Trait(Tier.Name, Tier.Full)]
 public sealed class ChartsTests(Browser browser) : ConsoleTest(browser)
 {
     private static readonly HttpClient Http = new();

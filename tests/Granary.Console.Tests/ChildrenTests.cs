@@ -5,7 +5,7 @@ using System.Text.Json;
 namespace Granary.Console.Tests;
 
 /// <summary>What the console's tree asks for: what is right below a prefix.</summary>
-[Trait(Tier.Name, Tier.Native)]
+[Trait(Tier.Name, Tier.Full)]
 public sealed class ChildrenTests
 {
     private static readonly HttpClient Http = new();

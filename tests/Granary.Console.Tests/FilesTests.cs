@@ -11,7 +11,7 @@ public sealed class FilesTests
     private static CancellationToken Stop => TestContext.Current.CancellationToken;
 
     [Fact]
-    [Trait(Tier.Name, Tier.Native)]
+    [Trait(Tier.Name, Tier.Full)]
     public async Task All_of_it_is_small_and_compressed_and_kept_as_long_as_it_is_the_same()
     {
         await using var server = await Start();
@@ -40,7 +40,7 @@ public sealed class FilesTests
     }
 
     [Fact]
-    [Trait(Tier.Name, Tier.Native)]
+    [Trait(Tier.Name, Tier.Full)]
     public async Task Who_has_a_file_is_not_sent_it_again_and_HEAD_has_no_body()
     {
         await using var server = await Start();
@@ -77,7 +77,7 @@ public sealed class FilesTests
     }
 
     [Fact]
-    [Trait(Tier.Name, Tier.Native)]
+    [Trait(Tier.Name, Tier.Full)]
     public async Task It_takes_nothing()
     {
         await using var server = await Start();
@@ -86,7 +86,7 @@ public sealed class FilesTests
     }
 
     [Fact]
-    [Trait(Tier.Name, Tier.Native)]
+    [Trait(Tier.Name, Tier.Full)]
     public async Task It_can_be_shut()
     {
         await using var server = await Start("--enable-console=false");
@@ -98,7 +98,7 @@ public sealed class FilesTests
     }
 
     [Fact]
-    [Trait(Tier.Name, Tier.Native)]
+    [Trait(Tier.Name, Tier.Full)]
     public async Task Without_the_gateway_it_says_what_is_missing()
     {
         await using var server = await Start("--enable-grpc-gateway=false");
@@ -106,7 +106,7 @@ public sealed class FilesTests
     }
 
     [Theory]
-    [Trait(Tier.Name, Tier.Native)]
+    [Trait(Tier.Name, Tier.Full)]
     [InlineData("--console-read-only", "true")]
     [InlineData("--console-read-only=false", "false")]
     public async Task The_page_is_told_whether_it_may_write(string flag, string told)

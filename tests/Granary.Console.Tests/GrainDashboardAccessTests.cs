@@ -4,7 +4,7 @@ using System.Net.Http.Json;
 namespace Granary.Console.Tests;
 
 /// <summary>Orleans' dashboard on a server with users: it is for who has the role root, for as long as they are signed in.</summary>
-[Trait(Tier.Name, Tier.Native)]
+[Trait(Tier.Name, Tier.Full)]
 public sealed class GrainDashboardAccessTests(Browser browser) : ConsoleTest(browser)
 {
     private const string Refusal = "The dashboard is not open";

@@ -3,7 +3,7 @@ using System.Collections.Concurrent;
 namespace Granary.Console.Tests;
 
 /// <summary>Orleans' dashboard beside the console, where nobody has to sign in.</summary>
-[Trait(Tier.Name, Tier.Native)]
+[Trait(Tier.Name, Tier.Full)]
 public sealed class GrainDashboardTests(Browser browser) : ConsoleTest(browser)
 {
     // What is there when a page has got its figures; the lifecycle is drawn by a library that brings styles of its own.

@@ -22,7 +22,7 @@ public sealed class KeysTests(Browser browser) : ConsoleTest(browser)
     }
 
     [Fact]
-    [Trait(Tier.Name, Tier.Native)]
+    [Trait(Tier.Name, Tier.Full)]
     public async Task The_tree_is_walked_by_keys_alone()
     {
         await Put(("a/b/1", "one"), ("a/b/2", "two"), ("z", "last"));
@@ -52,7 +52,7 @@ public sealed class KeysTests(Browser browser) : ConsoleTest(browser)
     }
 
     [Fact]
-    [Trait(Tier.Name, Tier.Native)]
+    [Trait(Tier.Name, Tier.Full)]
     public async Task A_key_that_has_the_name_of_its_folder_is_reached_by_keys_too()
     {
         await Put(("a/", "the folder's own"), ("a/x", "1"));
@@ -67,7 +67,7 @@ public sealed class KeysTests(Browser browser) : ConsoleTest(browser)
     }
 
     [Fact]
-    [Trait(Tier.Name, Tier.Native)]
+    [Trait(Tier.Name, Tier.Full)]
     public async Task The_newest_tree_goes_on_though_its_revision_is_compacted()
     {
         await Put(("a/1", "1"), ("b/2", "2"));
@@ -81,7 +81,7 @@ public sealed class KeysTests(Browser browser) : ConsoleTest(browser)
     }
 
     [Fact]
-    [Trait(Tier.Name, Tier.Native)]
+    [Trait(Tier.Name, Tier.Full)]
     public async Task A_key_or_a_prefix_is_gone_to_and_the_link_can_be_shared()
     {
         await Put(("deep/in/there/key", "found"), ("deep/in/there/other", "x"));
@@ -110,7 +110,7 @@ public sealed class KeysTests(Browser browser) : ConsoleTest(browser)
     }
 
     [Fact]
-    [Trait(Tier.Name, Tier.Native)]
+    [Trait(Tier.Name, Tier.Full)]
     public async Task The_tree_is_shown_and_walked_while_nothing_is_counted_yet()
     {
         await Put(("a/b/1", "one"), ("a/b/2", "two"), ("a/c", "three"), ("z", "last"));
@@ -132,7 +132,7 @@ public sealed class KeysTests(Browser browser) : ConsoleTest(browser)
     }
 
     [Fact]
-    [Trait(Tier.Name, Tier.Native)]
+    [Trait(Tier.Name, Tier.Full)]
     public async Task Of_a_million_keys_the_first_are_there_at_once_and_a_folder_of_100000_children_comes_by_pages()
     {
         await Put([.. Enumerable.Range(0, 100_000).Select(static i => ($"flat/{i:D6}", "v"))]);
@@ -197,7 +197,7 @@ public sealed class KeysTests(Browser browser) : ConsoleTest(browser)
         CultureInfo.InvariantCulture);
 
     [Fact]
-    [Trait(Tier.Name, Tier.Native)]
+    [Trait(Tier.Name, Tier.Full)]
     public async Task Of_two_who_edit_a_key_the_second_is_told()
     {
         await Put(("shared", "old"));
@@ -240,7 +240,7 @@ public sealed class KeysTests(Browser browser) : ConsoleTest(browser)
     }
 
     [Fact]
-    [Trait(Tier.Name, Tier.Native)]
+    [Trait(Tier.Name, Tier.Full)]
     public async Task A_key_has_a_history_and_the_tree_a_past()
     {
         foreach (var color in (string[])["red", "green", "blue"])

@@ -3,7 +3,7 @@ using System.Text.Json;
 namespace Granary.Console.Tests;
 
 /// <summary>What everybody meets in every view: screen readers, narrow windows, both color schemes.</summary>
-[Trait(Tier.Name, Tier.Native)]
+[Trait(Tier.Name, Tier.Full)]
 public sealed class LooksTests(Browser browser) : ConsoleTest(browser)
 {
     private static readonly (string View, string Shown)[] Views =

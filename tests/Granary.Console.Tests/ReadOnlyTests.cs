@@ -1,7 +1,7 @@
 namespace Granary.Console.Tests;
 
 /// <summary>With --console-read-only nothing that writes is offered.</summary>
-[Trait(Tier.Name, Tier.Native)]
+[Trait(Tier.Name, Tier.Full)]
 public sealed class ReadOnlyTests(Browser browser) : ConsoleTest(browser)
 {
     private protected override string[] Flags => ["--engine", "memory", "--console-read-only"];

@@ -1,7 +1,7 @@
 namespace Granary.Console.Tests;
 
 /// <summary>A page whose language runs from right to left, and keys of both directions.</summary>
-[Trait(Tier.Name, Tier.Native)]
+[Trait(Tier.Name, Tier.Full)]
 public sealed class RightToLeftTests(Browser browser) : ConsoleTest(browser)
 {
     private const string Mixed = "app/מפתח/ab";

@@ -1,7 +1,7 @@
 namespace Granary.Console.Tests;
 
 /// <summary>Values in their forms, and the commands that do what the page does.</summary>
-[Trait(Tier.Name, Tier.Native)]
+[Trait(Tier.Name, Tier.Full)]
 public sealed class ValuesTests(Browser browser) : ConsoleTest(browser)
 {
     // A ConfigMap called "settings": its metadata is field 1, whose name is field 1; its data is field 2.

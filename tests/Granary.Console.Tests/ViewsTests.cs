@@ -33,7 +33,7 @@ public sealed class ViewsTests(Browser browser) : ConsoleTest(browser)
     }
 
     [Fact]
-    [Trait(Tier.Name, Tier.Native)]
+    [Trait(Tier.Name, Tier.Full)]
     public async Task A_thousand_changes_a_second_do_not_stall_the_page_and_only_the_last_are_kept()
     {
         var page = await Open("#/live?prefix=burst/");
@@ -57,7 +57,7 @@ public sealed class ViewsTests(Browser browser) : ConsoleTest(browser)
     }
 
     [Fact]
-    [Trait(Tier.Name, Tier.Native)]
+    [Trait(Tier.Name, Tier.Full)]
     public async Task A_view_that_has_seen_very_many_changes_has_no_more_memory_than_one_that_is_full()
     {
         const int Many = 200_000;
@@ -117,7 +117,7 @@ public sealed class ViewsTests(Browser browser) : ConsoleTest(browser)
     }
 
     [Fact]
-    [Trait(Tier.Name, Tier.Native)]
+    [Trait(Tier.Name, Tier.Full)]
     public async Task Who_holds_a_lock_comes_first_then_those_who_wait_in_order()
     {
         foreach (var owner in (string[])["first", "second", "third"])
@@ -132,7 +132,7 @@ public sealed class ViewsTests(Browser browser) : ConsoleTest(browser)
     }
 
     [Fact]
-    [Trait(Tier.Name, Tier.Native)]
+    [Trait(Tier.Name, Tier.Full)]
     public async Task The_cluster_is_compacted_defragmented_and_saved()
     {
         await Put(("k", "1"));
@@ -163,7 +163,7 @@ public sealed class ViewsTests(Browser browser) : ConsoleTest(browser)
     }
 
     [Theory]
-    [Trait(Tier.Name, Tier.Native)]
+    [Trait(Tier.Name, Tier.Full)]
     [InlineData(true)]
     [InlineData(false)]
     public async Task A_server_that_ends_and_is_started_again_is_gone_on_with(bool isKilled)

@@ -23,7 +23,8 @@ internal static class FuzzRun
 
     private static readonly ulong? Only = Given?.Split(':') is [_, var number] ? ulong.Parse(number, CultureInfo.InvariantCulture) : null;
 
-    private static int Factor => Tier.Count(quick: 1, full: 10, "GRANARY_FUZZ_FACTOR");
+    /// <summary>How many times more this run tries than the quick tier.</summary>
+    public static int Factor => Tier.Count(quick: 1, full: 10, "GRANARY_FUZZ_FACTOR");
 
     /// <param name="target">The name of the target.</param>
     /// <param name="inputs">How many inputs the quick tier tries.</param>

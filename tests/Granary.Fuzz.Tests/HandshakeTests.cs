@@ -96,7 +96,7 @@ public sealed class HandshakeTests : IAsyncLifetime
 
     // It was logged as an error of the server's own, with its stack, and so is the certificate below.
     [Fact]
-    [Trait(Tier.Name, Tier.Native)]
+    [Trait(Tier.Name, Tier.Full)]
     public async Task A_first_message_that_is_no_hello_ends_the_connection_and_is_no_fault_of_the_server()
     {
         await Send([22, 3, 1, 0, 4, 5, 0, 0, 0]);
@@ -104,7 +104,7 @@ public sealed class HandshakeTests : IAsyncLifetime
     }
 
     [Fact]
-    [Trait(Tier.Name, Tier.Native)]
+    [Trait(Tier.Name, Tier.Full)]
     public async Task A_certificate_whose_extension_cannot_be_read_keeps_its_client_out_and_is_no_fault_of_the_server()
     {
         using var key = ECDsa.Create(ECCurve.NamedCurves.nistP256);

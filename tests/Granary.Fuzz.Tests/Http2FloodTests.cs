@@ -22,7 +22,7 @@ public sealed class Http2FloodTests : IAsyncDisposable
 
     private static readonly ByteString Large = ByteString.CopyFromUtf8("large");
 
-    private static readonly TimeSpan Duration = TimeSpan.FromSeconds(1.25);
+    private static readonly TimeSpan Duration = TimeSpan.FromSeconds(Math.Max(1.25, FuzzRun.Factor / 8.0));
     private static readonly TimeSpan Generous = TimeSpan.FromSeconds(60);
 
     // Each flood has a server of its own, so that what one leaves is not counted as another's.
@@ -61,15 +61,15 @@ public sealed class Http2FloodTests : IAsyncDisposable
     });
 
     [Fact]
-    [Trait(Tier.Name, Tier.Native)]
+    [Trait(Tier.Name, Tier.Full)]
     public Task Settings() => Flood("settings", reads: false, OrdinaryWindow, () => () => Many(() => Http2Frames.Frame(Http2Frames.Settings, 0, 0, [0, 3, 0, 0, 1, 0])));
 
     [Fact]
-    [Trait(Tier.Name, Tier.Native)]
+    [Trait(Tier.Name, Tier.Full)]
     public Task Pings() => Flood("ping", reads: false, OrdinaryWindow, () => () => Many(() => Http2Frames.Frame(Http2Frames.Ping, 0, 0, new byte[8])));
 
     [Fact]
-    [Trait(Tier.Name, Tier.Native)]
+    [Trait(Tier.Name, Tier.Full)]
     public Task Data_that_is_empty() => Flood("empty data", reads: true, OrdinaryWindow, () =>
     {
         var isFirst = true;
@@ -82,7 +82,7 @@ public sealed class Http2FloodTests : IAsyncDisposable
     });
 
     [Fact]
-    [Trait(Tier.Name, Tier.Native)]
+    [Trait(Tier.Name, Tier.Full)]
     public Task Header_table_churn() => Flood("header table churn", reads: true, OrdinaryWindow, () =>
     {
         var next = new Streams();
@@ -100,7 +100,7 @@ public sealed class Http2FloodTests : IAsyncDisposable
 
     /// <summary>A byte each says again what has 4,000 the first time, as often as a request may; and the calls stay.</summary>
     [Fact]
-    [Trait(Tier.Name, Tier.Native)]
+    [Trait(Tier.Name, Tier.Full)]
     public Task Headers_that_are_repeated() => Flood("repeated headers", reads: true, OrdinaryWindow, () =>
     {
         var next = new Streams();
@@ -116,7 +116,7 @@ public sealed class Http2FloodTests : IAsyncDisposable
 
     /// <summary>Whoever takes no answer at all makes the server hold them: of each connection as many as it may have calls.</summary>
     [Fact]
-    [Trait(Tier.Name, Tier.Native)]
+    [Trait(Tier.Name, Tier.Full)]
     public Task Answers_that_find_no_window()
     {
         var request = new RangeRequest { Key = Large }.ToByteArray();

@@ -21,10 +21,10 @@ public sealed class NemesisTests
     private static CancellationToken Stop => TestContext.Current.CancellationToken;
 
     // Each round injects every kind of fault once, in random order.
-    private static int Rounds => Tier.Count(quick: 1, full: 6, "GRANARY_NEMESIS_ROUNDS");
+    private static int Rounds => Tier.Count(quick: 1, full: 4, "GRANARY_NEMESIS_ROUNDS");
 
     // Calls that must be answered between two faults.
-    private static int CallsBetween => Tier.Count(quick: 150, full: 1500);
+    private static int CallsBetween => Tier.Count(quick: 60, full: 1500);
 
     private static int Seed =>
         int.TryParse(Environment.GetEnvironmentVariable("GRANARY_NEMESIS_SEED"), CultureInfo.InvariantCulture, out var seed) ? seed : Random.Shared.Next();

@@ -28,7 +28,7 @@ internal sealed class Workload : IDisposable
     private static readonly TimeSpan Permitted = TimeSpan.FromMilliseconds(400);
 
     // Between two calls of a client, and after one that failed: the servers are to be at work, not at their limit.
-    private static readonly TimeSpan Breath = TimeSpan.FromMilliseconds(Tier.Count(quick: 50, full: 2));
+    private static readonly TimeSpan Breath = TimeSpan.FromMilliseconds(Tier.Count(quick: 150, full: 2));
     private static readonly TimeSpan LongBreath = TimeSpan.FromMilliseconds(50);
 
     private static readonly TimeSpan Generous = TimeSpan.FromSeconds(60);

@@ -9,6 +9,7 @@ namespace Granary.Orleans.Tests;
 /// What a grain and a silo can rely on is the same by whichever provider: the same steps, with Granary's, with Orleans' own for Redis, and with
 /// its own for ADO.NET. What only ours promise is asked of them alone, in the other tests.
 /// </summary>
+[Trait(Tier.Name, Tier.Full)]
 public sealed class ProviderComparisonTests(ComparedStores stores) : IClassFixture<ComparedStores>
 {
     private readonly GrainId _grain = GrainId.Create("test", Guid.NewGuid().ToString("N") + "/ümlaut");

@@ -1,5 +1,6 @@
 namespace Granary.Samples.Tests;
 
+[Trait(Tier.Name, Tier.Full)]
 public sealed class JobServerTests : SampleTest
 {
     [Fact]
@@ -61,7 +62,6 @@ public sealed class JobServerTests : SampleTest
     }
 
     [Fact]
-    [Trait(Tier.Name, Tier.Full)]
     public async Task Where_servers_share_a_log_another_one_does_the_jobs_of_one_that_was_killed()
     {
         await using var database = await PostgresServer.Start(Stop);

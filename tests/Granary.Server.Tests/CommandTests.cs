@@ -61,7 +61,7 @@ public sealed class CommandTests : IDisposable
     }
 
     [Theory]
-    [Trait(Tier.Name, Tier.Native)]
+    [Trait(Tier.Name, Tier.Full)]
     [InlineData("https://127.0.0.1:2379", "without a certificate")]
     [InlineData("http://example.com:2379", "IP address or localhost")]
     [InlineData("http://127.0.0.1", "has no port")]
@@ -100,7 +100,7 @@ public sealed class CommandTests : IDisposable
     }
 
     [Fact]
-    [Trait(Tier.Name, Tier.Native)]
+    [Trait(Tier.Name, Tier.Full)]
     public async Task An_occupied_port_is_named()
     {
         using var occupant = new TcpListener(IPAddress.Loopback, 0);
@@ -112,7 +112,7 @@ public sealed class CommandTests : IDisposable
     }
 
     [Fact]
-    [Trait(Tier.Name, Tier.Native)]
+    [Trait(Tier.Name, Tier.Full)]
     public async Task A_second_process_on_a_data_directory_is_kept_out_and_the_first_one_goes_on()
     {
         await using var server = await Testing.Server.Start(Product.Granary, Stop);
@@ -123,6 +123,7 @@ public sealed class CommandTests : IDisposable
     }
 
     [Fact]
+    [Trait(Tier.Name, Tier.Full)]
     public async Task Settings_come_from_a_file_of_etcds_form_and_from_the_environment()
     {
         var port = LoopbackPorts.Take();
@@ -192,7 +193,7 @@ public sealed class CommandTests : IDisposable
     }
 
     [Fact]
-    [Trait(Tier.Name, Tier.Native)]
+    [Trait(Tier.Name, Tier.Full)]
     public async Task Garbage_on_the_client_port_disturbs_nobody()
     {
         await using var server = await Testing.Server.Start(Product.Granary, Stop);

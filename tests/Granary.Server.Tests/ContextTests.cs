@@ -16,6 +16,7 @@ public sealed class ContextTests
     private static CancellationToken Stop => TestContext.Current.CancellationToken;
 
     [Fact]
+    [Trait(Tier.Name, Tier.Full)]
     public async Task A_range_over_a_million_keys_ends_at_its_deadline_and_its_scan_stops_and_frees_its_snapshot()
     {
         await using var server = await InProcessServer.Start(Stop, options => options with { Engine = Engine.Embedded });

@@ -66,7 +66,7 @@ public sealed class JsonOutputTests : IDisposable
     }
 
     [Fact]
-    [Trait(Tier.Name, Tier.Native)]
+    [Trait(Tier.Name, Tier.Full)]
     public async Task A_server_that_cannot_start_says_so_in_JSON()
     {
         using var occupant = new TcpListener(IPAddress.Loopback, 0);

@@ -19,9 +19,10 @@ public sealed class LargeDeletionTests
     private static CancellationToken Stop => TestContext.Current.CancellationToken;
 
     [Theory]
+    [Trait(Tier.Name, Tier.Full)]
     [InlineData(false, "")]
-    [InlineData(true, "", Traits = [Tier.Name, Tier.Full])]
-    [InlineData(true, "k050000", Traits = [Tier.Name, Tier.Full])]
+    [InlineData(true, "")]
+    [InlineData(true, "k050000")]
     public async Task A_hundred_thousand_keys_go_at_one_revision_watchers_see_them_go_together_and_others_go_on_writing(bool byLease, string split)
     {
         await using var server = await InProcessServer.Start(Stop, options => options with

@@ -10,6 +10,7 @@ using Grpc.Core;
 namespace Granary.Server.Tests;
 
 /// <summary>A server under clients that behave badly, as a process of its own, so that its memory can be weighed.</summary>
+[Trait(Tier.Name, Tier.Full)]
 public sealed class OverloadTests
 {
     private const int Connections = 2000;

@@ -17,7 +17,7 @@ public sealed class StatusCommandTests
     private static CancellationToken Stop => TestContext.Current.CancellationToken;
 
     [Fact]
-    [Trait(Tier.Name, Tier.Native)]
+    [Trait(Tier.Name, Tier.Full)]
     public async Task Status_tells_how_a_server_is_and_its_exit_code_whether_it_is_well()
     {
         await using var server = await Testing.Server.Start(Product.Granary, Stop, "--engine=memory");
@@ -54,7 +54,7 @@ public sealed class StatusCommandTests
     }
 
     [Fact]
-    [Trait(Tier.Name, Tier.Native)]
+    [Trait(Tier.Name, Tier.Full)]
     public async Task Systemd_is_told_when_the_server_is_ready_and_when_it_stops()
     {
         var home = Directory.CreateTempSubdirectory("granary-systemd-");

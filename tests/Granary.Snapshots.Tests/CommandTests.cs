@@ -4,7 +4,7 @@ namespace Granary.Snapshots.Tests;
 public sealed class CommandTests : SnapshotTest
 {
     [Fact]
-    [Trait(Tier.Name, Tier.Native)]
+    [Trait(Tier.Name, Tier.Full)]
     public async Task A_snapshot_with_authentication_on_is_served_as_it_is_and_goes_back()
     {
         await using var etcd = await Server.Start(Product.Etcd, Stop);
@@ -42,7 +42,7 @@ public sealed class CommandTests : SnapshotTest
     }
 
     [Fact]
-    [Trait(Tier.Name, Tier.Native)]
+    [Trait(Tier.Name, Tier.Full)]
     public async Task Authentication_is_turned_off_in_what_is_restored_only_where_that_is_asked_for()
     {
         await using var server = await Server.Start(Product.Granary, Stop);
@@ -74,7 +74,7 @@ public sealed class CommandTests : SnapshotTest
     }
 
     [Fact]
-    [Trait(Tier.Name, Tier.Native)]
+    [Trait(Tier.Name, Tier.Full)]
     public async Task A_directory_that_holds_anything_is_never_restored_into()
     {
         await using var server = await Server.Start(Product.Granary, Stop);
@@ -91,7 +91,7 @@ public sealed class CommandTests : SnapshotTest
     }
 
     [Theory]
-    [Trait(Tier.Name, Tier.Native)]
+    [Trait(Tier.Name, Tier.Full)]
     [InlineData("changed", "does not match the SHA-256")]
     [InlineData("cut", "does not end with a hash")]
     [InlineData("text", "does not end with a hash")]
@@ -111,7 +111,7 @@ public sealed class CommandTests : SnapshotTest
     }
 
     [Fact]
-    [Trait(Tier.Name, Tier.Native)]
+    [Trait(Tier.Name, Tier.Full)]
     public async Task Check_finds_a_sound_directory_consistent_and_names_the_damaged_file_of_another()
     {
         await using var server = await Server.Start(Product.Granary, Stop);

@@ -3,7 +3,7 @@ using Google.Protobuf;
 namespace Granary.Snapshots.Tests;
 
 /// <summary>SIGKILL in the middle of a restore or an import: the directory is whole or not there, and running it again makes it.</summary>
-[Trait(Tier.Name, Tier.Native)]
+[Trait(Tier.Name, Tier.Full)]
 public sealed class CrashTests : SnapshotTest
 {
     private const int Keys = 40_000;

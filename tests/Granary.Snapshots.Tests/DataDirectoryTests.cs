@@ -3,7 +3,7 @@ using System.Text.RegularExpressions;
 namespace Granary.Snapshots.Tests;
 
 /// <summary>Whose data directory it is: a server starts on its own only, and says the way in when it is that of an etcd.</summary>
-[Trait(Tier.Name, Tier.Native)]
+[Trait(Tier.Name, Tier.Full)]
 public sealed partial class DataDirectoryTests : SnapshotTest
 {
     [Theory]

@@ -4,7 +4,7 @@ using Grpc.Core;
 namespace Granary.Snapshots.Tests;
 
 /// <summary>An import into a data directory by keys and changes: exact, from a source that is busy, compacts, or is hard to reach.</summary>
-[Trait(Tier.Name, Tier.Native)]
+[Trait(Tier.Name, Tier.Full)]
 public sealed class ImportTests : SnapshotTest
 {
     private const int Keys = 20_000;

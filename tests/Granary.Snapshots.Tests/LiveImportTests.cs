@@ -40,7 +40,7 @@ public sealed partial class LiveImportTests : SnapshotTest
     }
 
     [Fact]
-    [Trait(Tier.Name, Tier.Native)]
+    [Trait(Tier.Name, Tier.Full)]
     public async Task A_killed_import_goes_on_where_it_was()
     {
         await using var etcd = await Server.Start(Product.Etcd, Stop);
@@ -67,7 +67,7 @@ public sealed partial class LiveImportTests : SnapshotTest
     }
 
     [Fact]
-    [Trait(Tier.Name, Tier.Native)]
+    [Trait(Tier.Name, Tier.Full)]
     public async Task A_source_with_users_is_followed_through_its_restart()
     {
         await using var etcd = await Server.Start(Product.Etcd, Stop, "--bcrypt-cost=4");
@@ -93,7 +93,7 @@ public sealed partial class LiveImportTests : SnapshotTest
     }
 
     [Fact]
-    [Trait(Tier.Name, Tier.Native)]
+    [Trait(Tier.Name, Tier.Full)]
     public async Task What_only_the_target_has_is_left_alone_unless_told_otherwise()
     {
         await using var etcd = await Server.Start(Product.Etcd, Stop);
@@ -107,7 +107,7 @@ public sealed partial class LiveImportTests : SnapshotTest
     }
 
     [Fact]
-    [Trait(Tier.Name, Tier.Native)]
+    [Trait(Tier.Name, Tier.Full)]
     public async Task A_target_that_is_killed_and_comes_back_catches_up()
     {
         await using var etcd = await Server.Start(Product.Etcd, Stop);
@@ -132,7 +132,7 @@ public sealed partial class LiveImportTests : SnapshotTest
     }
 
     [Fact]
-    [Trait(Tier.Name, Tier.Native)]
+    [Trait(Tier.Name, Tier.Full)]
     public async Task A_lease_that_ends_in_the_target_alone_comes_back_with_all_of_its_keys()
     {
         await using var etcd = await Server.Start(Product.Etcd, Stop);

@@ -4,7 +4,7 @@ using Grpc.Core;
 namespace Granary.Snapshots.Tests;
 
 /// <summary>The flags of etcdutl's restore, beside what etcdutl makes of the same file.</summary>
-[Trait(Tier.Name, Tier.Native)]
+[Trait(Tier.Name, Tier.Full)]
 public sealed class RestoreFlagTests : SnapshotTest
 {
     private static readonly string[] Bump = ["--bump-revision", "1000", "--mark-compacted"];

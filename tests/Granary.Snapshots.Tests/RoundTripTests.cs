@@ -38,7 +38,7 @@ public sealed class RoundTripTests : SnapshotTest
     }
 
     [Fact]
-    [Trait(Tier.Name, Tier.Native)]
+    [Trait(Tier.Name, Tier.Full)]
     public async Task What_was_written_to_granary_is_served_by_etcd_and_comes_back()
     {
         var seed = Random.Shared.Next();
@@ -54,7 +54,7 @@ public sealed class RoundTripTests : SnapshotTest
     }
 
     [Theory]
-    [Trait(Tier.Name, Tier.Native)]
+    [Trait(Tier.Name, Tier.Full)]
     [InlineData(Product.Etcd)]
     [InlineData(Product.Granary)]
     public async Task A_store_in_which_nothing_ever_happened_goes_either_way(Product product)
@@ -70,7 +70,7 @@ public sealed class RoundTripTests : SnapshotTest
     }
 
     [Fact]
-    [Trait(Tier.Name, Tier.Native)]
+    [Trait(Tier.Name, Tier.Full)]
     public async Task A_store_compacted_to_its_last_revision_where_everything_was_deleted_keeps_that_revision()
     {
         await using var granary = await Server.Start(Product.Granary, Stop);
@@ -86,7 +86,7 @@ public sealed class RoundTripTests : SnapshotTest
     }
 
     [Fact]
-    [Trait(Tier.Name, Tier.Native)]
+    [Trait(Tier.Name, Tier.Full)]
     public async Task Alarms_go_along_and_hold_until_they_are_disarmed()
     {
         await using var etcd = await Server.Start(Product.Etcd, Stop);
@@ -113,7 +113,7 @@ public sealed class RoundTripTests : SnapshotTest
     }
 
     [Fact]
-    [Trait(Tier.Name, Tier.Native)]
+    [Trait(Tier.Name, Tier.Full)]
     public async Task A_database_copied_out_of_a_stopped_etcd_is_restored_when_told_that_it_has_no_hash()
     {
         await using var etcd = await Server.Start(Product.Etcd, Stop);

@@ -41,7 +41,7 @@ public sealed class SnapshotCallTests : SnapshotTest
     }
 
     [Fact]
-    [Trait(Tier.Name, Tier.Native)]
+    [Trait(Tier.Name, Tier.Full)]
     public async Task A_snapshot_taken_while_others_write_is_of_one_revision()
     {
         await using var server = await Server.Start(Product.Granary, Stop);
@@ -86,7 +86,7 @@ public sealed class SnapshotCallTests : SnapshotTest
     }
 
     [Fact]
-    [Trait(Tier.Name, Tier.Native)]
+    [Trait(Tier.Name, Tier.Full)]
     public async Task Clients_that_leave_in_the_middle_leave_no_file_and_no_state_behind()
     {
         await using var server = await Server.Start(Product.Granary, Stop);

@@ -4,7 +4,7 @@ using System.Net.Sockets;
 namespace Granary.Snapshots.Tests;
 
 /// <summary>Moving in from an etcd that speaks TLS: who trusts whom, and what is said when somebody does not.</summary>
-[Trait(Tier.Name, Tier.Native)]
+[Trait(Tier.Name, Tier.Full)]
 public sealed class TlsTests : SnapshotTest
 {
     [Fact]

@@ -73,7 +73,7 @@ public sealed class StoreCursorTests
             (1, Gen.Const(new Change('f', 0, 0))),
             (2, Gen.Const(new Change('s', 0, 0))));
         Gen.Select(change.Array[1, 40], Gen.Int[-1, 400].Array[1, 40]).Sample(
-            static (changes, moves) => Compare(changes, moves), iter: 100, threads: 1);
+            static (changes, moves) => Compare(changes, moves), iter: Tier.Count(quick: 30, full: 100), threads: 1);
     }
 
     private static void Compare(Change[] changes, int[] moves)

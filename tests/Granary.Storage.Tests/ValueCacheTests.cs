@@ -27,7 +27,7 @@ public sealed class ValueCacheTests
             (6, key.Select(static key => new Step('r', key, []))),
             (2, Gen.Const(new Step('s', 0, []))),
             (1, Gen.Const(new Step('c', 0, []))));
-        step.Array[1, 200].Sample(Compare, iter: 200, threads: 1);
+        step.Array[1, 200].Sample(Compare, iter: Tier.Count(quick: 70, full: 200), threads: 1);
     }
 
     [Fact]

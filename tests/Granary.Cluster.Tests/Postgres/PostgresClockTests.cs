@@ -5,7 +5,7 @@ using Google.Protobuf;
 namespace Granary.Cluster.Tests.Postgres;
 
 /// <summary>A clock that somebody sets: leadership, leases and membership go by how much time passes, and not by what time it is.</summary>
-[Trait(Tier.Name, Tier.Native)]
+[Trait(Tier.Name, Tier.Full)]
 public sealed class PostgresClockTests : PostgresTest
 {
     private const long TtlSeconds = 120;

@@ -4,7 +4,7 @@ using Google.Protobuf;
 namespace Granary.Cluster.Tests.Postgres;
 
 /// <summary>Orleans' dashboard where there are several silos.</summary>
-[Trait(Tier.Name, Tier.Native)]
+[Trait(Tier.Name, Tier.Full)]
 public sealed class PostgresDashboardTests : PostgresTest
 {
     private const string Enabled = "--enable-grain-dashboard";

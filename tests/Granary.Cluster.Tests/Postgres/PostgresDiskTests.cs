@@ -3,7 +3,7 @@ using Grpc.Core;
 namespace Granary.Cluster.Tests.Postgres;
 
 /// <summary>One of several servers has a full disk: the others go on, and so do the clients of that one where they can.</summary>
-[Trait(Tier.Name, Tier.Native)]
+[Trait(Tier.Name, Tier.Full)]
 public sealed class PostgresDiskTests : PostgresTest
 {
     private const int Mebibytes = 300;

@@ -4,7 +4,7 @@ using Grpc.Core;
 namespace Granary.Cluster.Tests.Postgres;
 
 /// <summary>Several silos that begin with what a restore has made: the first is started on that directory, the others on empty ones.</summary>
-[Trait(Tier.Name, Tier.Native)]
+[Trait(Tier.Name, Tier.Full)]
 public sealed class PostgresRestoreTests : PostgresTest
 {
     // So that filling the database takes long enough to be interrupted.

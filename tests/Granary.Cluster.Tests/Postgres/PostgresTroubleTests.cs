@@ -13,7 +13,7 @@ public sealed class PostgresTroubleTests : PostgresTest
     private static readonly string[] Patient = ["--election-timeout=50000"];
 
     [Fact]
-    [Trait(Tier.Name, Tier.Native)]
+    [Trait(Tier.Name, Tier.Full)]
     public async Task A_database_that_is_killed_and_started_again_loses_nothing_and_needs_no_restart_of_ours()
     {
         // Long enough for a busy machine to say that it is there again.
@@ -66,7 +66,7 @@ public sealed class PostgresTroubleTests : PostgresTest
     }
 
     [Fact]
-    [Trait(Tier.Name, Tier.Native)]
+    [Trait(Tier.Name, Tier.Full)]
     public async Task A_leader_whose_connections_end_while_nobody_writes_goes_on()
     {
         var server = await Leader(Patient);
@@ -101,7 +101,7 @@ public sealed class PostgresTroubleTests : PostgresTest
     }
 
     [Theory]
-    [Trait(Tier.Name, Tier.Native)]
+    [Trait(Tier.Name, Tier.Full)]
     [InlineData(TcpProxy.Wire.Silent)]
     [InlineData(TcpProxy.Wire.Cut)]
     public async Task A_leader_that_is_cut_off_from_the_database_gives_way(TcpProxy.Wire how)
@@ -137,7 +137,7 @@ public sealed class PostgresTroubleTests : PostgresTest
     }
 
     [Fact]
-    [Trait(Tier.Name, Tier.Native)]
+    [Trait(Tier.Name, Tier.Full)]
     public async Task The_database_alone_is_enough()
     {
         var first = await Leader();
@@ -155,7 +155,7 @@ public sealed class PostgresTroubleTests : PostgresTest
     }
 
     [Fact]
-    [Trait(Tier.Name, Tier.Native)]
+    [Trait(Tier.Name, Tier.Full)]
     public async Task Records_go_when_base_snapshots_have_them_and_whoever_is_new_or_far_behind_begins_from_one()
     {
         const string flag = "--postgres-snapshot-bytes=500000";
@@ -199,7 +199,7 @@ public sealed class PostgresTroubleTests : PostgresTest
     }
 
     [Fact]
-    [Trait(Tier.Name, Tier.Native)]
+    [Trait(Tier.Name, Tier.Full)]
     public async Task Who_follows_makes_the_base_snapshots_and_who_leads_has_no_work_with_them()
     {
         const string flag = "--postgres-snapshot-bytes=500000";
@@ -217,7 +217,7 @@ public sealed class PostgresTroubleTests : PostgresTest
     }
 
     [Fact]
-    [Trait(Tier.Name, Tier.Native)]
+    [Trait(Tier.Name, Tier.Full)]
     public async Task Two_stores_in_one_database_know_nothing_of_each_other()
     {
         var one = await Leader();
@@ -237,7 +237,7 @@ public sealed class PostgresTroubleTests : PostgresTest
     }
 
     [Fact]
-    [Trait(Tier.Name, Tier.Native)]
+    [Trait(Tier.Name, Tier.Full)]
     public async Task What_no_standby_has_is_not_acknowledged()
     {
         var server = await Leader();
@@ -262,7 +262,7 @@ public sealed class PostgresTroubleTests : PostgresTest
     }
 
     [Fact]
-    [Trait(Tier.Name, Tier.Native)]
+    [Trait(Tier.Name, Tier.Full)]
     public async Task A_database_that_has_lost_records_is_not_followed_also_when_it_has_gone_on()
     {
         var server = await Leader();
@@ -288,7 +288,7 @@ public sealed class PostgresTroubleTests : PostgresTest
     }
 
     [Fact]
-    [Trait(Tier.Name, Tier.Native)]
+    [Trait(Tier.Name, Tier.Full)]
     public async Task Who_follows_a_leader_that_the_database_has_forgotten_ends_and_tells_nothing_of_it()
     {
         var first = await Leader();
@@ -340,7 +340,7 @@ public sealed class PostgresTroubleTests : PostgresTest
     }
 
     [Fact]
-    [Trait(Tier.Name, Tier.Native)]
+    [Trait(Tier.Name, Tier.Full)]
     public async Task An_append_changes_no_row_of_which_a_long_transaction_would_keep_every_version()
     {
         // Signs of life change one: they are to be few.
@@ -362,7 +362,7 @@ public sealed class PostgresTroubleTests : PostgresTest
     }
 
     [Theory]
-    [Trait(Tier.Name, Tier.Native)]
+    [Trait(Tier.Name, Tier.Full)]
     [InlineData("synchronous_commit = off", "Options=-c synchronous_commit=off")]
     [InlineData("the connection string cannot be used", "Nonsense=1")]
     [InlineData("does not exist", "Database=nowhere")]
@@ -380,7 +380,7 @@ public sealed class PostgresTroubleTests : PostgresTest
     }
 
     [Fact]
-    [Trait(Tier.Name, Tier.Native)]
+    [Trait(Tier.Name, Tier.Full)]
     public async Task Who_allows_loss_gets_it()
     {
         var server = Server.NotStarted(

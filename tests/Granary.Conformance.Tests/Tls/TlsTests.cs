@@ -98,6 +98,7 @@ public sealed class TlsTests : IDisposable
     }
 
     [Fact]
+    [Trait(Tier.Name, Tier.Native)]
     public async Task The_common_name_of_a_certificate_is_its_user_but_not_through_the_gateway()
     {
         var root = _authority.Issue("root");

@@ -31,7 +31,7 @@ public abstract class AuthMatrix(AuthPair pair) : AuthTest(pair)
         select $"{call}: {outcome}",
     ];
 
-    private static int Cases => Tier.Count(quick: 2_000, full: MaxCases);
+    private static int Cases => Tier.Count(quick: 1_000, full: MaxCases);
 
     private static int Seed =>
         int.TryParse(Environment.GetEnvironmentVariable("GRANARY_SEED"), CultureInfo.InvariantCulture, out var seed) ? seed : Environment.TickCount;

@@ -13,6 +13,7 @@ public sealed class LargeLeaseTests
     private static CancellationToken Stop => TestContext.Current.CancellationToken;
 
     [Fact]
+    [Trait(Tier.Name, Tier.Full)]
     public void A_revocation_right_behind_a_deletion_of_its_keys_is_decided_beside_the_batches_and_deletes_nothing_twice()
     {
         using var store = new ReplicatedModel(listedDeletions: 100);

@@ -22,7 +22,7 @@ public sealed class PowerCutTests
                     (survivors, recycled) = LiveUntilPowerCut(directory, survivors, recycled, random);
                 }
             },
-            iter: 300,
+            iter: Tier.Count(quick: 100, full: 300),
             threads: 1);
 
     [Fact]
@@ -58,7 +58,7 @@ public sealed class PowerCutTests
                 using var again = OpenedLog.Open(directory);
                 Assert.Equal(again.Replayed.Count == 1 ? [records[0]] : records, again.Replayed);
             },
-            iter: 300,
+            iter: Tier.Count(quick: 100, full: 300),
             threads: 1);
 
     private static (List<byte[]> Survivors, int Recycled) LiveUntilPowerCut(
