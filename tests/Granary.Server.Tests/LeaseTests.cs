@@ -170,7 +170,8 @@ public sealed class LeaseTests
         var leases = new Lease.LeaseClient(server.Channel);
         var locks = new Protos.Concurrency.Lock.LockClient(server.Channel);
         var elections = new Election.ElectionClient(server.Channel);
-        await locks.LockAsync(new LockRequest { Name = Key("l") }, cancellationToken: Stop);
+        var holder = await leases.LeaseGrantAsync(new LeaseGrantRequest { TTL = 3600 }, cancellationToken: Stop);
+        await locks.LockAsync(new LockRequest { Name = Key("l"), Lease = holder.ID }, cancellationToken: Stop);
 
         // The batch has been evaluated when this is recorded, and its flush has not begun.
         CancellationTokenSource? leaving = null;
