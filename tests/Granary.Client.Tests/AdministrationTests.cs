@@ -88,6 +88,7 @@ public sealed class AdministrationTests
     }
 
     [Theory]
+    [Trait(Tier.Name, Tier.Full)]
     [InlineData(Product.Etcd)]
     [InlineData(Product.Granary)]
     public async Task A_member_says_where_it_is(Product product)
@@ -110,6 +111,7 @@ public sealed class AdministrationTests
     }
 
     [Theory]
+    [Trait(Tier.Name, Tier.Full)]
     [InlineData(Product.Etcd)]
     [InlineData(Product.Granary)]
     public async Task Space_is_given_back_and_what_is_kept_has_the_same_checksum(Product product)

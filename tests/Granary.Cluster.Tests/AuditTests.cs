@@ -7,7 +7,7 @@ using Grpc.Core;
 namespace Granary.Cluster.Tests;
 
 /// <summary>The audit log: who did what, no value ever, and no answer without its line, though the process is killed.</summary>
-[Trait(Tier.Name, Tier.Native)]
+[Trait(Tier.Name, Tier.Full)]
 public sealed class AuditTests : IDisposable
 {
     private const string Value = "a-value-that-nobody-may-see";

@@ -3,7 +3,7 @@ using Grpc.Core;
 namespace Granary.Cluster.Tests;
 
 /// <summary>A server that is killed in the middle of changes of users and roles: each change is there as a whole, or not at all.</summary>
-[Trait(Tier.Name, Tier.Native)]
+[Trait(Tier.Name, Tier.Full)]
 public sealed class AuthSigkillTests
 {
     private const int Rounds = 5;

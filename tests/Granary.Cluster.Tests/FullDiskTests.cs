@@ -4,6 +4,7 @@ using Grpc.Core;
 namespace Granary.Cluster.Tests;
 
 /// <summary>A server whose disk is full: it refuses what takes space, loses nothing, and goes on by itself when there is room.</summary>
+[Trait(Tier.Name, Tier.Full)]
 public sealed class FullDiskTests
 {
     private const int Mebibytes = 420;
@@ -14,7 +15,6 @@ public sealed class FullDiskTests
     private static CancellationToken Stop => TestContext.Current.CancellationToken;
 
     [Fact]
-    [Trait(Tier.Name, Tier.Full)]
     public async Task A_disk_that_others_fill_and_free_again_and_again_loses_nothing_and_takes_no_restart()
     {
         var seed = Random.Shared.Next();
@@ -98,7 +98,6 @@ public sealed class FullDiskTests
     }
 
     [Fact]
-    [Trait(Tier.Name, Tier.Full)]
     public async Task A_snapshot_takes_no_room_that_writes_need()
     {
         await using var server = Server.NotStarted(Product.Granary);
@@ -128,7 +127,6 @@ public sealed class FullDiskTests
     }
 
     [Fact]
-    [Trait(Tier.Name, Tier.Full)]
     public async Task A_restore_and_an_import_that_find_no_room_say_so_in_one_line_and_leave_nothing_behind()
     {
         await using var server = await Server.Start(Product.Granary, Stop);

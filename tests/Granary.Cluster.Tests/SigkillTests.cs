@@ -12,7 +12,7 @@ public sealed class SigkillTests
         Crash(Rounds, compacting: false);
 
     [Fact]
-    [Trait(Tier.Name, Tier.Native)]
+    [Trait(Tier.Name, Tier.Full)]
     public Task Pitfall_13766_index_revision_and_data_come_back_together() =>
 
         // etcd persisted the applied index apart from the data. Here index, revision and data of a record are one batch of the store, and
@@ -30,7 +30,7 @@ public sealed class SigkillTests
         Crash(Math.Max(Tier.Count(quick: 2, full: 5), Rounds / 4), compacting: true, SlowCompaction);
 
     [Fact]
-    [Trait(Tier.Name, Tier.Native)]
+    [Trait(Tier.Name, Tier.Full)]
     public async Task A_server_that_forgot_acknowledged_writes_is_found_out()
     {
         // The test of the tests: the data directory of an earlier round put back must not pass.
@@ -49,7 +49,7 @@ public sealed class SigkillTests
     }
 
     [Fact]
-    [Trait(Tier.Name, Tier.Native)]
+    [Trait(Tier.Name, Tier.Full)]
     public async Task Who_is_killed_listens_at_the_same_file_again()
     {
         var address = $"http://127.0.0.1:{LoopbackPorts.Take()}";

@@ -33,6 +33,7 @@ public sealed class HeaderTests(DefaultPair pair) : ConformanceTest(pair), IClas
     }
 
     [Fact]
+    [Trait(Tier.Name, Tier.Native)]
     public async Task Ids_outlive_a_restart_and_the_term_does_not_go_back()
     {
         await using var server = await Subject.Start(Cancellation);

@@ -1,5 +1,6 @@
 namespace Granary.Samples.Tests;
 
+[Trait(Tier.Name, Tier.Full)]
 public sealed class FollowingGrainTests : SampleTest
 {
     [Theory]

@@ -79,6 +79,7 @@ public sealed class ContextTests
     }
 
     [Fact]
+    [Trait(Tier.Name, Tier.Full)]
     public async Task Ten_thousand_cancelled_calls_leave_nothing_behind()
     {
         await using var server = await InProcessServer.Start(Stop);

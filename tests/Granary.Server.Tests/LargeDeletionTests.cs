@@ -261,6 +261,7 @@ public sealed class LargeDeletionTests
 
     /// <summary>Measures the managed heap, which all tests in the process share.</summary>
     [Collection(AloneInProcess.Name)]
+    [Trait(Tier.Name, Tier.Full)]
     public sealed class Memory
     {
         [Theory]

@@ -23,7 +23,7 @@ public sealed class LeaseTests
     {
         await using var server = await InProcessServer.Start(Stop, options => options with { InitialRangeSplits = ["b", "c", "d"] });
         var leases = new Lease.LeaseClient(server.Channel);
-        for (var round = 1; round <= 60; round++)
+        for (var round = 1; round <= Tier.Count(quick: 15, full: 60); round++)
         {
             var lease = (await leases.LeaseGrantAsync(new LeaseGrantRequest { ID = round, TTL = 600 }, cancellationToken: Stop)).ID;
             var refused = new ConcurrentQueue<string>();
@@ -114,6 +114,7 @@ public sealed class LeaseTests
     }
 
     [Fact]
+    [Trait(Tier.Name, Tier.Full)]
     public async Task A_thousand_clients_get_one_lock_once_each_in_the_order_of_their_keys_and_never_two_at_a_time()
     {
         await using var server = await InProcessServer.Start(Stop);
@@ -165,7 +166,7 @@ public sealed class LeaseTests
     [InlineData(true)]
     public async Task A_waiter_that_cancels_while_its_key_is_being_written_leaves_no_key(bool isElection)
     {
-        const int Waiters = 100;
+        var waiters = Tier.Count(quick: 25, full: 100);
         await using var server = await InProcessServer.Start(Stop, static options => options with { Engine = Engine.Embedded });
         var leases = new Lease.LeaseClient(server.Channel);
         var locks = new Protos.Concurrency.Lock.LockClient(server.Channel);
@@ -188,7 +189,7 @@ public sealed class LeaseTests
         };
         listener.SetMeasurementEventCallback<int>((_, _, _, _) => Interlocked.Exchange(ref leaving, null)?.Cancel());
         listener.Start();
-        for (var id = 1; id <= Waiters; id++)
+        for (var id = 1; id <= waiters; id++)
         {
             await leases.LeaseGrantAsync(new LeaseGrantRequest { ID = id, TTL = 600 }, cancellationToken: Stop);
             var revision = server.Replica.State.Revision;

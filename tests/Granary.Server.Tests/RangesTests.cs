@@ -25,7 +25,7 @@ public sealed class RangesTests
                 var expected = Outcome.Of(() => request is RangeRequest range ? model.Range(range) : model.Write(request));
                 Assert.Equal(expected, await Answer(server, request));
             },
-            iter: 3000,
+            iter: Tier.Count(quick: 1000, full: 3000),
             threads: 1);
         Assert.Equal(0, server.Latches.Count);
     }

@@ -16,6 +16,7 @@ public sealed class WatchTests
     private static CancellationToken Stop => TestContext.Current.CancellationToken;
 
     [Fact]
+    [Trait(Tier.Name, Tier.Full)]
     public async Task Ten_thousand_streams_that_came_and_went_leave_nothing_behind()
     {
         await using var server = await InProcessServer.Start(Stop);

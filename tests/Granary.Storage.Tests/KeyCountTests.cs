@@ -78,7 +78,7 @@ public sealed class KeyCountTests : IDisposable
                     }
                 }
             },
-            iter: 40);
+            iter: Tier.Count(quick: 12, full: 40));
 
     [Fact]
     public void What_was_counted_once_is_not_looked_at_again_now_or_at_a_revision_before()

@@ -11,7 +11,7 @@ namespace Granary.Storage.Tests;
 /// <summary>One suite for both engines: what the replica answers is what the model answers, at every revision that can be read.</summary>
 public abstract partial class ReplicaTests(bool onDisk)
 {
-    private int Iterations => onDisk ? Tier.Count(quick: 20, full: 60) : Tier.Count(quick: 130, full: 400);
+    private int Iterations => onDisk ? Tier.Count(quick: 12, full: 60) : Tier.Count(quick: 80, full: 400);
 
     /// <summary>How many keys a deletion may name one by one; with more it is applied little by little: all, some, or none of those that come up.</summary>
     protected static Gen<int> ListedDeletions { get; } = Gen.OneOf(Gen.Const(0), Gen.Const(1), Gen.Const(int.MaxValue));

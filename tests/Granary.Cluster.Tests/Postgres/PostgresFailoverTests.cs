@@ -12,7 +12,7 @@ public sealed class PostgresFailoverTests : PostgresTest
     private const int Writers = 8;
 
     [Fact]
-    [Trait(Tier.Name, Tier.Native)]
+    [Trait(Tier.Name, Tier.Full)]
     public async Task Nothing_acknowledged_is_lost_when_leaders_are_killed()
     {
         Server[] servers = [await Leader(), await Follower()];
@@ -124,7 +124,7 @@ public sealed class PostgresFailoverTests : PostgresTest
     }
 
     [Fact]
-    [Trait(Tier.Name, Tier.Native)]
+    [Trait(Tier.Name, Tier.Full)]
     public async Task A_leader_that_is_killed_and_started_again_before_its_lease_is_over_takes_the_first_write()
     {
         // Longer than it takes to start.
@@ -137,7 +137,7 @@ public sealed class PostgresFailoverTests : PostgresTest
     }
 
     [Fact]
-    [Trait(Tier.Name, Tier.Native)]
+    [Trait(Tier.Name, Tier.Full)]
     public async Task A_watch_that_begins_while_others_are_dead_and_not_missed_yet_has_the_stream_of_its_own_server()
     {
         var (first, second, survivor) = (await Leader(), await Follower(), await Follower());
@@ -204,7 +204,7 @@ public sealed class PostgresFailoverTests : PostgresTest
     }
 
     [Fact]
-    [Trait(Tier.Name, Tier.Native)]
+    [Trait(Tier.Name, Tier.Full)]
     public async Task Servers_are_restarted_one_after_the_other_and_no_call_fails_that_is_tried_again()
     {
         Server[] servers = [await Leader(), await Follower(), await Follower()];
@@ -255,7 +255,7 @@ public sealed class PostgresFailoverTests : PostgresTest
     }
 
     [Fact]
-    [Trait(Tier.Name, Tier.Native)]
+    [Trait(Tier.Name, Tier.Full)]
     public async Task A_member_that_is_removed_leads_no_more_and_ends()
     {
         var first = await Leader();
@@ -273,6 +273,7 @@ public sealed class PostgresFailoverTests : PostgresTest
     }
 
     [Fact]
+    [Trait(Tier.Name, Tier.Native)]
     public async Task A_leader_that_was_stopped_tells_nothing_stale_and_follows()
     {
         var stopped = await Leader();
@@ -307,7 +308,7 @@ public sealed class PostgresFailoverTests : PostgresTest
 
     /// <summary>Orleans sends what such a silo calls on itself to the others, which are behind it.</summary>
     [Fact]
-    [Trait(Tier.Name, Tier.Native)]
+    [Trait(Tier.Name, Tier.Full)]
     public async Task A_leader_that_the_others_take_for_dead_tells_nothing_old_until_it_ends()
     {
         var leader = await Leader();
@@ -356,7 +357,7 @@ public sealed class PostgresFailoverTests : PostgresTest
     }
 
     [Fact]
-    [Trait(Tier.Name, Tier.Native)]
+    [Trait(Tier.Name, Tier.Full)]
     public async Task A_stream_that_keeps_leases_alive_goes_on_when_the_leader_is_killed()
     {
         var first = await Leader();
@@ -383,7 +384,7 @@ public sealed class PostgresFailoverTests : PostgresTest
     }
 
     [Fact]
-    [Trait(Tier.Name, Tier.Native)]
+    [Trait(Tier.Name, Tier.Full)]
     public async Task A_compaction_is_seen_at_once_where_it_was_asked_for()
     {
         await Leader();

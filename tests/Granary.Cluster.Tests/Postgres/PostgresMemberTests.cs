@@ -4,7 +4,7 @@ using Grpc.Core;
 namespace Granary.Cluster.Tests.Postgres;
 
 /// <summary>Members that are added before they are started, and learners, which follow and never lead.</summary>
-[Trait(Tier.Name, Tier.Native)]
+[Trait(Tier.Name, Tier.Full)]
 public sealed class PostgresMemberTests : PostgresTest
 {
     [Fact]

@@ -6,7 +6,6 @@ using Grpc.Core;
 namespace Granary.Cluster.Tests.Postgres;
 
 /// <summary>Members among themselves: what they hide on the network and whom they let in, and what each knows of the others' clients.</summary>
-[Trait(Tier.Name, Tier.Native)]
 public sealed class PostgresPeerTests : PostgresTest
 {
     private readonly string _directory = Directory.CreateTempSubdirectory("granary-peers-").FullName;
@@ -22,6 +21,7 @@ public sealed class PostgresPeerTests : PostgresTest
     }
 
     [Theory]
+    [Trait(Tier.Name, Tier.Native)]
     [InlineData(Security.Authority)]
     [InlineData(Security.Chain)]
     [InlineData(Security.ByThemselves)]
@@ -61,6 +61,7 @@ public sealed class PostgresPeerTests : PostgresTest
     }
 
     [Fact]
+    [Trait(Tier.Name, Tier.Full)]
     public async Task A_token_is_good_on_every_member_as_soon_as_its_client_has_it()
     {
         var first = await Leader("--bcrypt-cost=4");
@@ -100,6 +101,7 @@ public sealed class PostgresPeerTests : PostgresTest
     }
 
     [Fact]
+    [Trait(Tier.Name, Tier.Full)]
     public async Task A_port_of_another_member_is_not_taken()
     {
         var first = await Leader();
@@ -110,6 +112,7 @@ public sealed class PostgresPeerTests : PostgresTest
     }
 
     [Fact]
+    [Trait(Tier.Name, Tier.Full)]
     public async Task A_replica_that_differs_is_found_and_its_member_is_named()
     {
         const string flag = "--corrupt-check-time=500ms";
@@ -137,6 +140,7 @@ public sealed class PostgresPeerTests : PostgresTest
     }
 
     [Fact]
+    [Trait(Tier.Name, Tier.Full)]
     public async Task A_replica_that_differs_is_not_served_where_the_start_looks_for_it()
     {
         const string flag = "--experimental-initial-corrupt-check";

@@ -7,7 +7,7 @@ namespace Granary.Cluster.Tests.Postgres;
 /// What has gone wrong with several members of etcd, each by the number of its issue. A leader that was paused and served stale reads (20418) is in
 /// <see cref="PostgresFailoverTests"/>, snapshots that are taken over one after the other (18055) in <see cref="PostgresTroubleTests"/>.
 /// </summary>
-[Trait(Tier.Name, Tier.Native)]
+[Trait(Tier.Name, Tier.Full)]
 public sealed class PostgresPitfallTests : PostgresTest
 {
     private const int Members = 3;

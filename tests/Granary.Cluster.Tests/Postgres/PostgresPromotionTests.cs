@@ -5,7 +5,7 @@ using Grpc.Core;
 namespace Granary.Cluster.Tests.Postgres;
 
 /// <summary>A database with a synchronous standby, whose primary dies: processes find the new one, and nothing acknowledged is lost.</summary>
-[Trait(Tier.Name, Tier.Native)]
+[Trait(Tier.Name, Tier.Full)]
 public sealed class PostgresPromotionTests : PostgresTest
 {
     private const int Writers = 8;

@@ -15,6 +15,7 @@ using static Granary.Protos.Permission.Types.Type;
 namespace Granary.Conformance.Tests.Users;
 
 /// <summary>JSON web tokens beside etcd: each takes the other's, and none takes what nobody with the key has signed.</summary>
+[Trait(Tier.Name, Tier.Native)]
 public sealed class JwtTests : IDisposable
 {
     private readonly string _directory = Directory.CreateTempSubdirectory("granary-jwt-").FullName;
@@ -24,7 +25,6 @@ public sealed class JwtTests : IDisposable
     public void Dispose() => Directory.Delete(_directory, recursive: true);
 
     [Theory]
-    [Trait(Tier.Name, Tier.Native)]
     [InlineData("RS256")]
     [InlineData("RS512")]
     [InlineData("PS384")]
@@ -68,7 +68,6 @@ public sealed class JwtTests : IDisposable
     }
 
     [Theory]
-    [Trait(Tier.Name, Tier.Native)]
     [InlineData("RS256")]
     [InlineData("ES256")]
     [InlineData("HS256")]
@@ -131,7 +130,6 @@ public sealed class JwtTests : IDisposable
     }
 
     [Fact]
-    [Trait(Tier.Name, Tier.Native)]
     public async Task Who_has_the_public_key_alone_takes_tokens_and_gives_none()
     {
         var (publicKey, privateKey) = Keys("RS256", "keys");
@@ -143,7 +141,6 @@ public sealed class JwtTests : IDisposable
     }
 
     [Theory]
-    [Trait(Tier.Name, Tier.Native)]
     [InlineData("neither simple nor jwt", "other")]
     [InlineData("sign-method", "jwt")]
     [InlineData("no method", "jwt,sign-method=RS1,pub-key=K")]
