@@ -62,10 +62,11 @@ internal sealed class WatchHub
             return;
         }
 
+        // Counted first, so that a client that has the response finds its watcher in the metrics.
+        _metrics.Watchers.Add(1);
         stream.Reply(new WatchResponse { WatchId = id!.Value, Created = true }, storeRevision);
         var watcher = new Watcher(stream, id.Value, keys, request, request.StartRevision == 0 ? storeRevision + 1 : request.StartRevision);
         stream.Watchers.Add(watcher.Id, watcher);
-        _metrics.Watchers.Add(1);
         JoinOrWait(watcher);
     }
 
