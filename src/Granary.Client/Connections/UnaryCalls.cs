@@ -1,6 +1,7 @@
 using System.Collections.Concurrent;
 using System.Globalization;
 using System.Net;
+using System.Net.Sockets;
 using Google.Protobuf;
 using Grpc.Core;
 
@@ -66,7 +67,7 @@ internal sealed class UnaryCalls(HttpMessageInvoker http, Uri address, TimeSpan 
             return status.StatusCode != StatusCode.OK ? throw new RpcException(status)
                 : answer ?? throw new RpcException(new Status(StatusCode.Unavailable, "The server has ended the call without an answer."));
         }
-        catch (Exception exception) when (exception is OperationCanceledException or HttpRequestException or IOException or ObjectDisposedException)
+        catch (Exception exception) when (exception is OperationCanceledException or HttpRequestException or IOException or SocketException or ObjectDisposedException)
         {
             ObjectDisposedException.ThrowIf(_ends.IsClosing && !cancellationToken.IsCancellationRequested, typeof(GranaryClient));
             throw new RpcException(
