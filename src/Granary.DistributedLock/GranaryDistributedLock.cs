@@ -1,3 +1,4 @@
+using System.Diagnostics;
 using Granary.Client;
 using Medallion.Threading;
 
@@ -6,6 +7,8 @@ namespace Granary.DistributedLock;
 /// <summary>A lock that one process has at a time. It is the one of <c>etcdctl lock</c> and of <see cref="GranaryCoordination.LockAsync"/>; who waits for it gets it in turn.</summary>
 public sealed class GranaryDistributedLock : IDistributedLock
 {
+    private static readonly TimeSpan FirstAttemptTimeout = TimeSpan.FromSeconds(5);
+
     private readonly IGranaryClient _client;
     private readonly TimeSpan? _timeToLive;
 
@@ -46,23 +49,64 @@ public sealed class GranaryDistributedLock : IDistributedLock
     /// <param name="cancellationToken">Gives up.</param>
     /// <returns>Null if it could not be had.</returns>
     /// <exception cref="GranaryException">No server answers, or it refuses.</exception>
-    public async ValueTask<GranaryDistributedLockHandle?> TryAcquireAsync(TimeSpan timeout = default, CancellationToken cancellationToken = default)
+    public ValueTask<GranaryDistributedLockHandle?> TryAcquireAsync(TimeSpan timeout = default, CancellationToken cancellationToken = default) =>
+        TryAcquireWithin(Validated(timeout), cancellationToken);
+
+    /// <summary>Takes the lock.</summary>
+    /// <param name="timeout">How long it may take; null: for ever.</param>
+    /// <param name="cancellationToken">Gives up.</param>
+    /// <exception cref="TimeoutException">It could not be had in time.</exception>
+    /// <exception cref="GranaryException">No server answers, or it refuses.</exception>
+    public ValueTask<GranaryDistributedLockHandle> AcquireAsync(TimeSpan? timeout = null, CancellationToken cancellationToken = default) =>
+        AcquireWithin(Validated(timeout ?? Timeout.InfiniteTimeSpan), cancellationToken);
+
+    IDistributedSynchronizationHandle? IDistributedLock.TryAcquire(TimeSpan timeout, CancellationToken cancellationToken) => TryAcquire(timeout, cancellationToken);
+
+    IDistributedSynchronizationHandle IDistributedLock.Acquire(TimeSpan? timeout, CancellationToken cancellationToken) => Acquire(timeout, cancellationToken);
+
+    ValueTask<IDistributedSynchronizationHandle?> IDistributedLock.TryAcquireAsync(TimeSpan timeout, CancellationToken cancellationToken) =>
+        Upcast<GranaryDistributedLockHandle?, IDistributedSynchronizationHandle?>(TryAcquireAsync(timeout, cancellationToken));
+
+    ValueTask<IDistributedSynchronizationHandle> IDistributedLock.AcquireAsync(TimeSpan? timeout, CancellationToken cancellationToken) =>
+        Upcast<GranaryDistributedLockHandle, IDistributedSynchronizationHandle>(AcquireAsync(timeout, cancellationToken));
+
+    // Away from whatever scheduler this thread has, which may be waiting for this very thread.
+    internal static T Blocking<T>(Func<ValueTask<T>> work) => Task.Run(() => work().AsTask()).GetAwaiter().GetResult();
+
+    // Not in an async method: DistributedLock's contract is to throw this synchronously.
+    private static TimeSpan Validated(TimeSpan timeout) => (timeout >= TimeSpan.Zero || timeout == Timeout.InfiniteTimeSpan) && timeout.TotalMilliseconds <= int.MaxValue
+        ? timeout
+        : throw new ArgumentOutOfRangeException(nameof(timeout), timeout, "A timeout must be between zero and 24 days, or infinite.");
+
+    private static async ValueTask<TBase> Upcast<T, TBase>(ValueTask<T> task)
+        where T : TBase => await task.ConfigureAwait(false);
+
+    private async ValueTask<GranaryDistributedLockHandle> AcquireWithin(TimeSpan timeout, CancellationToken cancellationToken) =>
+        await TryAcquireWithin(timeout, cancellationToken).ConfigureAwait(false) ?? throw new TimeoutException($"The lock '{Name}' could not be acquired within {timeout}.");
+
+    private async ValueTask<GranaryDistributedLockHandle?> TryAcquireWithin(TimeSpan timeout, CancellationToken cancellationToken)
     {
-        if ((timeout < TimeSpan.Zero && timeout != Timeout.InfiniteTimeSpan) || timeout.TotalMilliseconds > int.MaxValue)
+        if (timeout == Timeout.InfiniteTimeSpan || timeout >= FirstAttemptTimeout)
         {
-            throw new ArgumentOutOfRangeException(nameof(timeout), timeout, "A timeout is from zero to 24 days, or the infinite one.");
+            return await Within(timeout, token => _client.LockAsync(Name, _timeToLive, token)!, cancellationToken).ConfigureAwait(false);
         }
 
-        if (timeout >= TimeSpan.Zero && timeout < TimeSpan.FromMilliseconds(1))
-        {
-            return Handle(await _client.TryLockAsync(Name, _timeToLive, cancellationToken).ConfigureAwait(false));
-        }
+        // The timeout limits the wait for another holder. It must not cut short the round trips that acquire a free lock.
+        var start = Stopwatch.GetTimestamp();
+        var firstTimeout = timeout == TimeSpan.Zero ? Timeout.InfiniteTimeSpan : FirstAttemptTimeout;
+        var handle = await Within(firstTimeout, token => _client.TryLockAsync(Name, _timeToLive, token), cancellationToken).ConfigureAwait(false);
+        return handle is null && timeout - Stopwatch.GetElapsedTime(start) is var remaining && remaining > TimeSpan.Zero
+            ? await Within(remaining, token => _client.LockAsync(Name, _timeToLive, token)!, cancellationToken).ConfigureAwait(false)
+            : handle;
+    }
 
+    private static async Task<GranaryDistributedLockHandle?> Within(TimeSpan timeout, Func<CancellationToken, Task<HeldLock?>> acquire, CancellationToken cancellationToken)
+    {
         using var ending = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
         ending.CancelAfter(timeout);
         try
         {
-            return Handle(await _client.LockAsync(Name, _timeToLive, ending.Token).ConfigureAwait(false));
+            return await acquire(ending.Token).ConfigureAwait(false) is { } held ? new GranaryDistributedLockHandle(held) : null;
         }
         catch (OperationCanceledException) when (ending.IsCancellationRequested)
         {
@@ -70,28 +114,4 @@ public sealed class GranaryDistributedLock : IDistributedLock
             return null;
         }
     }
-
-    /// <summary>Takes the lock.</summary>
-    /// <param name="timeout">How long it may take; null: for ever.</param>
-    /// <param name="cancellationToken">Gives up.</param>
-    /// <exception cref="TimeoutException">It could not be had in time.</exception>
-    /// <exception cref="GranaryException">No server answers, or it refuses.</exception>
-    public async ValueTask<GranaryDistributedLockHandle> AcquireAsync(TimeSpan? timeout = null, CancellationToken cancellationToken = default) =>
-        await TryAcquireAsync(timeout ?? Timeout.InfiniteTimeSpan, cancellationToken).ConfigureAwait(false)
-        ?? throw new TimeoutException($"The lock '{Name}' could not be had within {timeout}.");
-
-    IDistributedSynchronizationHandle? IDistributedLock.TryAcquire(TimeSpan timeout, CancellationToken cancellationToken) => TryAcquire(timeout, cancellationToken);
-
-    IDistributedSynchronizationHandle IDistributedLock.Acquire(TimeSpan? timeout, CancellationToken cancellationToken) => Acquire(timeout, cancellationToken);
-
-    async ValueTask<IDistributedSynchronizationHandle?> IDistributedLock.TryAcquireAsync(TimeSpan timeout, CancellationToken cancellationToken) =>
-        await TryAcquireAsync(timeout, cancellationToken).ConfigureAwait(false);
-
-    async ValueTask<IDistributedSynchronizationHandle> IDistributedLock.AcquireAsync(TimeSpan? timeout, CancellationToken cancellationToken) =>
-        await AcquireAsync(timeout, cancellationToken).ConfigureAwait(false);
-
-    // Away from whatever scheduler this thread has, which may be waiting for this very thread.
-    internal static T Blocking<T>(Func<ValueTask<T>> work) => Task.Run(() => work().AsTask()).GetAwaiter().GetResult();
-
-    private static GranaryDistributedLockHandle? Handle(HeldLock? held) => held is null ? null : new GranaryDistributedLockHandle(held);
 }

@@ -14,9 +14,14 @@ public sealed class GranaryDistributedLockHandle : IDistributedSynchronizationHa
     internal GranaryDistributedLockHandle(HeldLock held)
     {
         _held = held;
-        HandleLostToken = _lost.Token;
-        _losing = held.Lost.UnsafeRegister(static handle => ((GranaryDistributedLockHandle)handle!).Lose(), this);
+
+        // The state is not this handle, which the lease's renewals would then keep from being collected. Callbacks run asynchronously, because one
+        // may dispose of the handle, which waits for the lease.
+        _losing = held.Lost.UnsafeRegister(static lost => _ = ((CancellationTokenSource)lost!).CancelAsync(), _lost);
     }
+
+    /// <summary>Releases the lock of a handle that was abandoned without being disposed of, and signals that as a loss.</summary>
+    ~GranaryDistributedLockHandle() => ThreadPool.UnsafeQueueUserWorkItem(static held => _ = held.DisposeAsync().AsTask(), _held, preferLocal: false);
 
     /// <summary>The fencing revision: each holder's is higher than those of all before. What is protected by the lock refuses a lower one than it has seen.</summary>
     public long Revision => _held.Revision;
@@ -24,8 +29,16 @@ public sealed class GranaryDistributedLockHandle : IDistributedSynchronizationHa
     /// <summary>The key by which it is held. A txn with <c>When.Exists(handle.Key)</c> does nothing once the lock is lost.</summary>
     public Bytes Key => _held.Key;
 
-    /// <summary>Canceled when the lock is lost: its lease was revoked, or no server could be reached for its whole time. Giving it back cancels nothing.</summary>
-    public CancellationToken HandleLostToken { get; }
+    /// <summary>Canceled when the lock is lost: its key was deleted, its lease was revoked, or no server was reachable for its TTL. Releasing the lock does not cancel it.</summary>
+    /// <exception cref="ObjectDisposedException">The handle has been disposed of.</exception>
+    public CancellationToken HandleLostToken
+    {
+        get
+        {
+            ObjectDisposedException.ThrowIf(Volatile.Read(ref _isDisposed) != 0, this);
+            return _lost.Token;
+        }
+    }
 
     /// <summary>Gives it back. Blocks this thread until that is done: rather use <see cref="DisposeAsync"/>.</summary>
     public void Dispose() => GranaryDistributedLock.Blocking(async () =>
@@ -39,11 +52,9 @@ public sealed class GranaryDistributedLockHandle : IDistributedSynchronizationHa
     {
         if (Interlocked.Exchange(ref _isDisposed, 1) == 0)
         {
+            GC.SuppressFinalize(this);
             _losing.Unregister();
             await _held.DisposeAsync().ConfigureAwait(false);
         }
     }
-
-    // Whoever is told may give this back at once, which waits for the lease, which waits for those that it tells: so others tell them.
-    private void Lose() => _ = _lost.CancelAsync();
 }

@@ -148,5 +148,64 @@ public sealed class LockTests(BothServers servers)
             Stop);
     }
 
+    [Theory]
+    [InlineData(Product.Etcd)]
+    [InlineData(Product.Granary)]
+    public async Task A_free_lock_is_acquired_however_short_the_timeout(Product product)
+    {
+        await using var client = To(product);
+        var one = new GranaryDistributedLock(_name, client);
+        await using var handle = await one.AcquireAsync(TimeSpan.FromMilliseconds(2), Stop);
+        Assert.Null(await one.TryAcquireAsync(TimeSpan.FromMilliseconds(2), Stop));
+    }
+
+    [Theory]
+    [InlineData(-2)]
+    [InlineData(int.MaxValue)]
+    public async Task An_invalid_timeout_throws_synchronously(int seconds)
+    {
+        await using var client = To(Product.Granary);
+        var timeout = TimeSpan.FromSeconds(seconds);
+        var one = (IDistributedLock)new GranaryDistributedLock(_name, client);
+        Assert.Throws<ArgumentOutOfRangeException>(() => { _ = one.AcquireAsync(timeout, Stop).AsTask(); });
+        Assert.Throws<ArgumentOutOfRangeException>(() => { _ = one.TryAcquireAsync(timeout, Stop).AsTask(); });
+        Assert.Throws<ArgumentOutOfRangeException>(() => one.TryAcquire(timeout, Stop));
+    }
+
+    [Theory]
+    [InlineData(Product.Etcd, true)]
+    [InlineData(Product.Etcd, false)]
+    [InlineData(Product.Granary, true)]
+    [InlineData(Product.Granary, false)]
+    public async Task A_deleted_key_and_a_revoked_lease_are_signaled_before_the_next_renewal(Product product, bool revokes)
+    {
+        await using var client = To(product);
+        var handle = await new GranaryDistributedLock(_name, client, timeToLive: TimeSpan.FromHours(1)).AcquireAsync(cancellationToken: Stop);
+        var lost = handle.HandleLostToken;
+        await (revokes ? client.RevokeLeaseAsync((await client.GetAsync(handle.Key, Stop))!.LeaseId, Stop) : (Task)client.DeleteAsync(handle.Key, cancellationToken: Stop));
+        await Eventually.Holds("the loss is signaled", () => Task.FromResult(lost.IsCancellationRequested), Generous, Stop);
+
+        await handle.DisposeAsync();
+        Assert.Throws<ObjectDisposedException>(() => handle.HandleLostToken);
+    }
+
+    [Fact]
+    public async Task An_abandoned_handle_releases_its_lock_when_it_is_collected()
+    {
+        await using var client = To(Product.Granary);
+        var one = new GranaryDistributedLock(_name, client, timeToLive: TimeSpan.FromHours(1));
+        var lost = await Task.Run(() => one.Acquire(cancellationToken: Stop).HandleLostToken, Stop);
+        await Eventually.Holds(
+            "the handle is finalized",
+            () =>
+            {
+                GC.Collect();
+                return Task.FromResult(lost.IsCancellationRequested);
+            },
+            Generous,
+            Stop);
+        await using var next = await one.AcquireAsync(Generous, Stop);
+    }
+
     private GranaryClient To(Product product) => new(servers.Of(product).Address);
 }

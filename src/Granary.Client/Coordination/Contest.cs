@@ -55,6 +55,23 @@ internal sealed class Contest(IGranaryClient client, Bytes name, GranaryLease le
         }
     }
 
+    /// <summary>Returns when its key has been deleted, directly or with its lease.</summary>
+    public async Task WaitUntilDeleted(CancellationToken cancellationToken)
+    {
+        for (var seen = _entered; ;)
+        {
+            await IsGone(Key, seen, cancellationToken).ConfigureAwait(false);
+            var now = await Persistence.UntilAnswered(() => client.RangeAsync(Key, cancellationToken: cancellationToken), cancellationToken).ConfigureAwait(false);
+            if (now.KeyValues is not [var own] || own.CreateRevision != _entered)
+            {
+                return;
+            }
+
+            // The watch ended because of a compaction.
+            seen = now.Revision;
+        }
+    }
+
     private async Task IsGone(Bytes key, long revision, CancellationToken cancellationToken)
     {
         try

@@ -96,6 +96,7 @@ public static class GranaryCoordination
             lease.ThrowIfLost();
             if (isFirst)
             {
+                lease.LoseWhen(contest.WaitUntilDeleted);
                 return held(client, lease, contest.Key, contest.Revision);
             }
         }

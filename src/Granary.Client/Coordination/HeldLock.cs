@@ -13,7 +13,7 @@ public sealed class HeldLock : IAsyncDisposable
     /// <summary>The fencing revision: each holder's is higher than those of all before. What is protected by the lock refuses a lower one than it has seen.</summary>
     public long Revision { get; }
 
-    /// <summary>Canceled when the lock is lost, or given back.</summary>
+    /// <summary>Canceled when the lock is released or lost: its key was deleted, its lease was revoked, or no server was reachable for its TTL.</summary>
     public CancellationToken Lost => _lease.Lost;
 
     /// <summary>Gives it back.</summary>

@@ -20,6 +20,7 @@ public sealed class GranaryLease : IAsyncDisposable
     // Since when the server is known to have the lease for its whole time, counted from before it was asked: the earliest that it may end.
     private long _proved;
     private int _isDisposed;
+    private Task _monitoring = Task.CompletedTask;
 
     // The server has said so. What is lost by this client's clock alone may live on.
     private volatile bool _hasEnded;
@@ -62,7 +63,7 @@ public sealed class GranaryLease : IAsyncDisposable
         }
 
         await _ending.CancelAsync().ConfigureAwait(false);
-        await _renewing.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        await Task.WhenAll(_renewing, _monitoring).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
 
         // Whoever works under it stops before the next one may begin.
         await _lost.CancelAsync().ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
@@ -82,6 +83,15 @@ public sealed class GranaryLease : IAsyncDisposable
         _ending.Dispose();
         _lost.Dispose();
     }
+
+    /// <summary>Also signals <see cref="Lost"/> when a monitor completes. If the monitor fails, only the renewals detect a loss.</summary>
+    internal void LoseWhen(Func<CancellationToken, Task> monitor) => _monitoring = Task.Run(async () =>
+    {
+        await monitor(_ending.Token).ConfigureAwait(false);
+
+        // Not awaited, because a callback may dispose of this lease, which waits for this task.
+        _ = _lost.CancelAsync();
+    });
 
     // The time that its holder may count on yet: a little less than the server gives it, since telling of its end takes time too.
     private TimeSpan Remaining => TimeToLive - Shorter(TimeToLive / 10, LongestMargin) - _time.GetElapsedTime(Volatile.Read(ref _proved));
