@@ -29,8 +29,13 @@ internal sealed class GranaryXmlRepository(IGranaryClient client, string prefix)
         {
             try
             {
-                // Not what somebody has written since.
-                Wait(() => client.Txn().If(When.ModRevision(element.Pair.Key) == element.Pair.ModRevision).Then(Op.Delete(element.Pair.Key)).CommitAsync());
+                // An element that was rewritten since it was read stays, and the interface then forbids deleting later ones. One that is already gone counts as deleted.
+                var key = element.Pair.Key;
+                var result = Wait(() => client.Txn().If(When.ModRevision(key) == element.Pair.ModRevision).Then(Op.Delete(key)).Else(Op.Range(key)).CommitAsync());
+                if (!result.HasSucceeded && result.Results[0].Range!.KeyValues.Count > 0)
+                {
+                    return false;
+                }
             }
             catch (GranaryException)
             {

@@ -59,6 +59,24 @@ public sealed class KeyTests(BothServers servers)
     }
 
     [Fact]
+    public async Task Deletion_stops_at_an_element_that_was_rewritten()
+    {
+        await using var process = Process(servers.Of(Product.Granary), _prefix);
+        var repository = (IDeletableXmlRepository)process.GetRequiredService<IOptions<KeyManagementOptions>>().Value.XmlRepository!;
+        Array.ForEach(["a", "b", "c"], name => repository.StoreElement(new System.Xml.Linq.XElement(name), name));
+        Assert.False(repository.DeleteElements(elements =>
+        {
+            foreach (var (order, element) in elements.Index())
+            {
+                element.DeletionOrder = order;
+            }
+
+            repository.StoreElement(new System.Xml.Linq.XElement("rewritten"), "b");
+        }));
+        Assert.Equal(["rewritten", "c"], repository.GetAllElements().Select(static element => element.Name.LocalName));
+    }
+
+    [Fact]
     public async Task While_no_server_answers_a_process_goes_on_with_the_keys_that_it_has()
     {
         await using var server = await Server.Start(Product.Granary, Stop);
