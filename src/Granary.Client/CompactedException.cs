@@ -2,14 +2,17 @@ using Grpc.Core;
 
 namespace Granary.Client;
 
-/// <summary>A revision was asked for that is compacted: the state of then is gone, and the changes since are not all there.</summary>
-/// <param name="compactRevision">The first revision that is still there; 0 where the server does not say.</param>
-/// <param name="innerException">What was seen of it.</param>
-public sealed class CompactedException(long compactRevision, Exception? innerException = null)
-    : GranaryException(Text, StatusCode.OutOfRange, mayHaveHappened: false, innerException)
+/// <summary>The requested revision is compacted: its state and the changes since then are no longer available.</summary>
+public sealed class CompactedException : GranaryException
 {
     internal const string Text = "etcdserver: mvcc: required revision has been compacted";
 
-    /// <summary>The first revision that is still there; 0 where the server does not say. Read the state anew, and watch from behind that.</summary>
-    public long CompactRevision => compactRevision;
+    /// <summary>Creates the exception.</summary>
+    /// <param name="compactRevision">The oldest revision that is still available; 0 if the server did not report it.</param>
+    /// <param name="innerException">The cause.</param>
+    public CompactedException(long compactRevision, Exception? innerException = null)
+        : base(Text, StatusCode.OutOfRange, mayHaveHappened: false, innerException) => SetNumber(nameof(CompactRevision), compactRevision);
+
+    /// <summary>The oldest revision that is still available; 0 if the server did not report it. Read the state again, and watch from the next revision.</summary>
+    public long CompactRevision => GetNumber(nameof(CompactRevision));
 }

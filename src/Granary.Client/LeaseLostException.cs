@@ -2,11 +2,14 @@ using Grpc.Core;
 
 namespace Granary.Client;
 
-/// <summary>A lease has ended, or may have: what was held by it is not held any more.</summary>
-/// <param name="leaseId">Which.</param>
-public sealed class LeaseLostException(long leaseId)
-    : GranaryException($"The lease {leaseId:x} has ended, or could not be renewed in time.", StatusCode.NotFound, mayHaveHappened: false)
+/// <summary>A lease has expired or been revoked, or may have: what it protected is no longer held.</summary>
+public sealed class LeaseLostException : GranaryException
 {
-    /// <summary>Which.</summary>
-    public long LeaseId => leaseId;
+    /// <summary>Creates the exception.</summary>
+    /// <param name="leaseId">The ID of the lease.</param>
+    public LeaseLostException(long leaseId)
+        : base($"The lease {leaseId:x} has ended, or could not be renewed in time.", StatusCode.NotFound, mayHaveHappened: false) => SetNumber(nameof(LeaseId), leaseId);
+
+    /// <summary>The ID of the lease.</summary>
+    public long LeaseId => GetNumber(nameof(LeaseId));
 }

@@ -32,6 +32,7 @@ public static class GranaryHostingExtensions
     public static ISiloBuilder UseGranaryClustering(this ISiloBuilder builder)
     {
         ArgumentNullException.ThrowIfNull(builder);
+        builder.Services.AllowClientExceptions();
         builder.Services.AddSingleton<IMembershipTable, GranaryMembershipTable>();
         builder.Services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>, MembershipWatch>();
         return builder;
@@ -41,6 +42,7 @@ public static class GranaryHostingExtensions
     public static IClientBuilder UseGranaryClustering(this IClientBuilder builder)
     {
         ArgumentNullException.ThrowIfNull(builder);
+        builder.Services.AllowClientExceptions();
         builder.Services.AddSingleton<IGatewayListProvider, GranaryGatewayList>();
         return builder;
     }
@@ -57,6 +59,7 @@ public static class GranaryHostingExtensions
     {
         ArgumentNullException.ThrowIfNull(builder);
         ArgumentException.ThrowIfNullOrEmpty(name);
+        builder.Services.AllowClientExceptions();
         builder.Services.AddOptions<GranaryGrainStorageOptions>(name)
             .Configure(configure ?? (static _ => { }))
             .Validate(static options => options.PieceBytes > 0, $"{nameof(GranaryGrainStorageOptions.PieceBytes)} must be more than 0.");
@@ -75,6 +78,7 @@ public static class GranaryHostingExtensions
     public static ISiloBuilder UseGranaryReminderService(this ISiloBuilder builder)
     {
         ArgumentNullException.ThrowIfNull(builder);
+        builder.Services.AllowClientExceptions();
         builder.AddReminders();
         builder.Services.AddSingleton<IReminderTable, GranaryReminderTable>();
         return builder;
@@ -91,6 +95,7 @@ public static class GranaryHostingExtensions
     {
         ArgumentNullException.ThrowIfNull(builder);
         ArgumentException.ThrowIfNullOrEmpty(name);
+        builder.Services.AllowClientExceptions();
         return builder.AddGrainDirectory(name, static (services, name) => new GranaryGrainDirectory(
             name,
             services.GetRequiredService<IGranaryClient>(),
@@ -102,6 +107,7 @@ public static class GranaryHostingExtensions
     public static ISiloBuilder UseGranaryLeaseProvider(this ISiloBuilder builder)
     {
         ArgumentNullException.ThrowIfNull(builder);
+        builder.Services.AllowClientExceptions();
         builder.Services.AddSingleton<ILeaseProvider, GranaryLeaseProvider>();
         return builder;
     }
@@ -113,6 +119,7 @@ public static class GranaryHostingExtensions
     public static ISiloBuilder AddGranaryImplicitSubscriptions(this ISiloBuilder builder)
     {
         ArgumentNullException.ThrowIfNull(builder);
+        builder.Services.AllowClientExceptions();
         builder.Services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>, SubscriptionKeeper>();
         return builder;
     }

@@ -191,6 +191,38 @@ public sealed class ClusterTests(BothServers servers)
         await first.StopAsync(Stop);
     }
 
+    [Fact]
+    public async Task A_remote_caller_gets_the_exception_of_a_store_that_is_down()
+    {
+        await using var wire = TcpProxy.To(new Uri(servers.Of(Product.Granary).Address).Port);
+        var (clusterId, gateway) = (Guid.NewGuid().ToString("N"), LoopbackPorts.Take());
+        var builder = Host.CreateApplicationBuilder();
+        builder.Logging.ClearProviders();
+        builder.Services.AddGranaryClient(options =>
+        {
+            options.Endpoints.Add($"http://127.0.0.1:{wire.Port}");
+            options.CallTimeout = TimeSpan.FromSeconds(5);
+        });
+        builder.UseOrleans(silo => silo.UseLocalhostClustering(LoopbackPorts.Take(), gateway, null, clusterId, clusterId).AddGranaryGrainStorageAsDefault());
+        using var silo = builder.Build();
+        await silo.StartAsync(Stop);
+
+        // This client has no registration of Granary's.
+        builder = Host.CreateApplicationBuilder();
+        builder.Logging.ClearProviders();
+        using var client = builder.UseOrleansClient(orleans => orleans.UseLocalhostClustering(gateway, clusterId, clusterId)).Build();
+        await client.StartAsync(Stop);
+        var grain = client.Services.GetRequiredService<IGrainFactory>().GetGrain<ICounterGrain>("a");
+        var compacted = await Assert.ThrowsAsync<CompactedException>(() => grain.FailCompacted(7));
+        Assert.Equal((7, Grpc.Core.StatusCode.OutOfRange), (compacted.CompactRevision, compacted.StatusCode));
+
+        wire.Set(TcpProxy.Wire.Cut);
+        var cause = Assert.IsType<GranaryException>((await Assert.ThrowsAnyAsync<Exception>(() => grain.Add(1))).InnerException);
+        Assert.Equal(Grpc.Core.StatusCode.Unavailable, cause.StatusCode);
+        Assert.NotNull(cause.InnerException);
+        await silo.StopAsync(Stop);
+    }
+
     private async Task<IHost> Silo(Product product, string clusterId, string name, Action<ClusterMembershipOptions>? configure = null, bool gossips = true)
     {
         var builder = Host.CreateApplicationBuilder();

@@ -15,6 +15,8 @@ public interface ICounterGrain : IGrainWithStringKey
     Task Rest();
 
     Task<string> SiloName();
+
+    Task FailCompacted(long revision);
 }
 
 public sealed class CounterGrain([PersistentState("count")] IPersistentState<CounterGrain.Count> count, ILocalSiloDetails silo) : Grain, ICounterGrain
@@ -37,6 +39,8 @@ public sealed class CounterGrain([PersistentState("count")] IPersistentState<Cou
     }
 
     public Task<string> SiloName() => Task.FromResult(silo.Name);
+
+    public Task FailCompacted(long revision) => throw new CompactedException(revision);
 
     [GenerateSerializer]
     public sealed class Count

@@ -31,10 +31,14 @@ public sealed class ImplicitSubscriptionTests(BothServers servers)
         using var silo = await Silo(server);
         await IsFollowed(client);
         var first = (await client.Txn().Then(Op.Put(Key("/a"), "1"), Op.Put(Key(), "1"), Op.Put(Key("0/a"), "1")).CommitAsync(Stop)).Revision;
-        await client.PutAsync(ToldGrain.Prefix, "names no grain", cancellationToken: Stop);
+        foreach (var name in (string[])["", " /x", "\t", "\u2003/x", new string('n', 1_000_000)])
+        {
+            await client.PutAsync(ToldGrain.Prefix + name, "names no grain", cancellationToken: Stop);
+        }
+
         var second = (await client.DeleteAsync(KeyRange.Prefix(Key("/")), cancellationToken: Stop)).Revision;
         await Eventually.Holds("all is told", async () => (await Notes(silo)).Count >= 3, Generous, Stop);
-        Assert.Equal([$"{first} {Key()}", $"{first} {Key("/a")} was 0", $"{second} -{Key("/a")} was 1"], (await Notes(silo)).Order(StringComparer.Ordinal));
+        Assert.Equal([$"{first} {Key()}", $"{first} {Key("/a")} was 0", $"{second} -{Key("/a")} was 1"], (await Notes(silo)).OrderBy(static note => note.Length));
         Assert.Equal([$"{first} {Key("0/a")}"], await Notes(silo, _name + "0"));
         Assert.True(before.Revision < first);
         await silo.StopAsync(Stop);

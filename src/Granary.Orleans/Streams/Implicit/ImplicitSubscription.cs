@@ -13,6 +13,9 @@ internal sealed record ImplicitSubscription(GrainType Type, string Prefix)
 {
     private const char Separator = '/';
 
+    // A grain directory stores the key escaped, at up to nine bytes per character, and more than once in a request of 1.5 MiB.
+    private const int MaxGrainKeyLength = 32 << 10;
+
     // No grain type has it.
     private const char EndOfType = '|';
 
@@ -56,12 +59,14 @@ internal sealed record ImplicitSubscription(GrainType Type, string Prefix)
         return all;
     }
 
-    /// <summary>The key of the grain that a key of the store names; null if it names none.</summary>
-    public string? NameOf(Bytes key)
+    /// <summary>Whether a grain can have this key. Delivery to any other would fail forever, and block the subscription.</summary>
+    public static bool IsGrainKey(string name) => !string.IsNullOrWhiteSpace(name) && name.Length <= MaxGrainKeyLength;
+
+    /// <summary>The part of a store key that names its grain.</summary>
+    public string NameOf(Bytes key)
     {
         var rest = key.ToString()[Prefix.Length..];
         var end = rest.IndexOf(Separator, StringComparison.Ordinal);
-        var name = end < 0 ? rest : rest[..end];
-        return name.Length > 0 ? name : null;
+        return end < 0 ? rest : rest[..end];
     }
 }

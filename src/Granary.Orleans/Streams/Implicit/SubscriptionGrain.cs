@@ -16,7 +16,7 @@ namespace Granary.Orleans.Streams.Implicit;
 [PreferLocalPlacement]
 internal sealed partial class SubscriptionGrain(IGranaryClient client, IOptions<ClusterOptions> cluster, ILogger<SubscriptionGrain> logger) : Grain, ISubscriptionGrain, IDisposable
 {
-    // Where pairs are told as they are: of one call to a grain, unless they are of one revision. Orleans closes a connection over which 100 MB come at once.
+    // The limits of one call to a grain, which a single revision may exceed. Orleans rejects a message of more than 100 MB.
     private const int PairsAtATime = 1000;
     private const int BytesAtATime = 8 << 20;
 
@@ -62,7 +62,7 @@ internal sealed partial class SubscriptionGrain(IGranaryClient client, IOptions<
             ending => client.WatchAsync(KeyRange.Prefix(_subscription.Prefix), options, ending),
             async update =>
             {
-                await Task.WhenAll(OfGrains(update.Events).Select(grain => Tell(grain.Key, new GranaryChanges(update.Revision, grain.Value, MayHaveMissed: false))));
+                await Task.WhenAll(OfGrains(update.Events).Select(grain => Deliver(grain.Key, grain.Value, update.Revision, mayHaveMissed: false)));
                 await Note(update.Revision);
             },
             async end =>
@@ -96,14 +96,15 @@ internal sealed partial class SubscriptionGrain(IGranaryClient client, IOptions<
         pairs.Sort(static (one, other) => one.Revision.CompareTo(other.Revision));
         foreach (var grains in OfGrains(pairs).Chunk(GrainsAtATime))
         {
-            await Task.WhenAll(grains.Select(grain => TellAll(grain.Key, grain.Value, revision)));
+            await Task.WhenAll(grains.Select(grain => Deliver(grain.Key, grain.Value, revision, mayHaveMissed: true)));
         }
 
         await Note(revision);
         return revision;
     }
 
-    private async Task TellAll(string name, List<WatchEvent> pairs, long revision)
+    /// <summary>Delivers events to one grain, in as many calls as their size requires.</summary>
+    private async Task Deliver(string name, List<WatchEvent> pairs, long revision, bool mayHaveMissed)
     {
         for (var first = 0; first < pairs.Count;)
         {
@@ -116,17 +117,14 @@ internal sealed partial class SubscriptionGrain(IGranaryClient client, IOptions<
                     break;
                 }
 
-                bytes += pairs[end].KeyValue.Value.Length;
+                bytes += pairs[end].Key.Length + pairs[end].Value.Length + (pairs[end].Previous?.Value.Length ?? 0);
             }
 
             var until = end < pairs.Count ? pairs[end - 1].Revision : revision;
-            await Tell(name, new GranaryChanges(until, pairs[first..end], MayHaveMissed: true));
+            await GrainFactory.GetGrain<IGranarySubscriber>(GrainId.Create(_subscription.Type, name)).OnChangesAsync(new GranaryChanges(until, pairs[first..end], mayHaveMissed));
             first = end;
         }
     }
-
-    private Task Tell(string name, GranaryChanges changes) =>
-        GrainFactory.GetGrain<IGranarySubscriber>(GrainId.Create(_subscription.Type, name)).OnChangesAsync(changes);
 
     /// <summary>The events of each grain that they name.</summary>
     private Dictionary<string, List<WatchEvent>> OfGrains(IEnumerable<WatchEvent> events)
@@ -134,9 +132,14 @@ internal sealed partial class SubscriptionGrain(IGranaryClient client, IOptions<
         var ofGrains = new Dictionary<string, List<WatchEvent>>();
         foreach (var one in events)
         {
-            if (_subscription.NameOf(one.Key) is { } name)
+            var name = _subscription.NameOf(one.Key);
+            if (ImplicitSubscription.IsGrainKey(name))
             {
                 (ofGrains.TryGetValue(name, out var before) ? before : ofGrains[name] = []).Add(one);
+            }
+            else if (name.Length > 0)
+            {
+                LogSkipped(logger, _subscription.Prefix, one.Revision);
             }
         }
 
@@ -165,6 +168,9 @@ internal sealed partial class SubscriptionGrain(IGranaryClient client, IOptions<
 
     [LoggerMessage(1, LogLevel.Warning, "Grains are not told of what changes below '{Prefix}' for a moment.")]
     private static partial void LogEnded(ILogger logger, Exception exception, string prefix);
+
+    [LoggerMessage(3, LogLevel.Warning, "A key below '{Prefix}' at revision {Revision} is skipped: the grain key in it is blank or too long.")]
+    private static partial void LogSkipped(ILogger logger, string prefix, long revision);
 
     [LoggerMessage(2, LogLevel.Warning, "What has changed below '{Prefix}' was compacted before grains could be told: they are told of all that is there.")]
     private static partial void LogCompacted(ILogger logger, string prefix);
