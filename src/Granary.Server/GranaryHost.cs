@@ -1,6 +1,5 @@
 using Granary.Server.Configuration;
 using Granary.Server.Hosting;
-using Granary.Storage.Stores.Rocks;
 
 namespace Granary.Server;
 
@@ -40,7 +39,6 @@ public sealed class GranaryHost : IAsyncDisposable
             return Task.FromResult(1);
         }
 
-        NativeHeap.Share();
         return CommandLine.Run(args, configureSilo);
     }
 
@@ -59,7 +57,6 @@ public sealed class GranaryHost : IAsyncDisposable
             throw new InvalidOperationException(shortage);
         }
 
-        NativeHeap.Share();
         try
         {
             Settings.CheckNames(settings.Keys);

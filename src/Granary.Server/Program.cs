@@ -9,6 +9,7 @@ if (ProcessLimits.Shortage() is { } shortage)
 }
 
 NativeHeap.Share();
+ProcessUmask.Restrict();
 if (CommandLine.Serves(args))
 {
     ManagedHeap.MakeRoom(args);

@@ -48,7 +48,7 @@ public sealed class CertificateTests : IDisposable
                 File.WriteAllBytes(file, input.Bytes);
                 try
                 {
-                    new ServerTls(_options, TimeProvider.System, NullLogger<ServerTls>.Instance).ForHandshake();
+                    new ServerTls(_options, TimeProvider.System, NullLogger<ServerTls>.Instance).ForHandshake(new HandshakeAttempt(remote: null));
                 }
                 catch (SettingsException exception)
                 {
@@ -67,19 +67,18 @@ public sealed class CertificateTests : IDisposable
     {
         var pem = File.ReadAllBytes(_options.ClientCrlFile!);
         var der = Decoded(pem).Der;
-        var file = Path.Combine(_directory, "fuzzed.crl");
+        using var revoked = X509CertificateLoader.LoadCertificateFromFile(_options.CertificateFile!);
         return FuzzRun.Try(
             "revocation lists",
             inputs: 500,
-            mutator => new FuzzInput("ReadSerialNumbers", mutator.OneIn(2) ? mutator.Mutate(der) : MutatePem(mutator, pem)),
+            mutator => new FuzzInput("Parse", mutator.OneIn(2) ? mutator.Mutate(der) : MutatePem(mutator, pem)),
             input =>
             {
-                File.WriteAllBytes(file, input.Bytes);
                 try
                 {
-                    RevocationList.ReadSerialNumbers(file);
+                    RevocationList.Parse(input.Bytes).Objection([revoked]);
                 }
-                catch (CryptographicException)
+                catch (FormatException)
                 {
                     // It is none.
                 }
@@ -91,11 +90,11 @@ public sealed class CertificateTests : IDisposable
     public Task Certificates_of_clients()
     {
         using var good = X509CertificateLoader.LoadCertificateFromFile(_authority.Issue("ann").CertificateFile);
-        var clients = new ClientCertificates(_options, CertificateFiles.Read(_options), NullLogger.Instance);
+        var clients = new ClientCertificates(_options, CertificateFiles.Read(_options), new IntermediateCache());
         return FuzzRun.Try(
             "certificates of clients",
             inputs: 500,
-            mutator => new FuzzInput("MayComeIn", mutator.OneIn(20) ? good.RawData : mutator.Mutate(good.RawData)),
+            mutator => new FuzzInput("Objection", mutator.OneIn(20) ? good.RawData : mutator.Mutate(good.RawData)),
             input =>
             {
                 X509Certificate2 certificate;
@@ -122,11 +121,12 @@ public sealed class CertificateTests : IDisposable
                         return;
                     }
 
-                    if (clients.MayComeIn(certificate, chain))
+                    DistinguishedNames.CommonName(certificate);
+                    if (clients.Objection(certificate, chain) is null)
                     {
                         Assert.Equal(good.Subject, certificate.Subject);
                         Assert.Equal(good.GetPublicKeyString(), certificate.GetPublicKeyString());
-                        Assert.Equal("ann", ClientCertificates.CommonName(certificate));
+                        Assert.Equal("ann", DistinguishedNames.CommonName(certificate));
                     }
                     else
                     {

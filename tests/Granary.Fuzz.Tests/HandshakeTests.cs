@@ -121,7 +121,7 @@ public sealed class HandshakeTests : IAsyncLifetime
     {
         await Eventually.Holds(
             "the log tells of the handshake in one line",
-            () => Task.FromResult(_server.Server.Log.Contains("A handshake failed: ", StringComparison.Ordinal)),
+            () => Task.FromResult(_server.Server.Log.Contains("rejected connection with ", StringComparison.Ordinal)),
             FuzzedServer.Deadline,
             Stop);
         await _server.MustBeWell();

@@ -55,12 +55,20 @@ public sealed class Authority
     /// <param name="isForClients">Whether it may be shown by clients.</param>
     /// <param name="hasChain">Whether the authority's own certificate is behind it in its file.</param>
     /// <param name="namesKey">Whether it says by which key it was signed, and not by whose alone.</param>
-    public (string CertificateFile, string KeyFile) Issue(string name, string? host = null, bool isExpired = false, bool isForClients = true, bool hasChain = false, bool namesKey = true)
+    /// <param name="hasAddress">Whether it is valid for 127.0.0.1.</param>
+    /// <param name="until">When it expires, if not in a day.</param>
+    public (string CertificateFile, string KeyFile) Issue(
+        string name, string? host = null, bool isExpired = false, bool isForClients = true, bool hasChain = false, bool namesKey = true,
+        bool hasAddress = true, DateTimeOffset? until = null)
     {
         using var key = ECDsa.Create(ECCurve.NamedCurves.nistP256);
         var request = new CertificateRequest($"CN={name}", key, HashAlgorithmName.SHA256);
         var names = new SubjectAlternativeNameBuilder();
-        names.AddIpAddress(IPAddress.Loopback);
+        if (hasAddress)
+        {
+            names.AddIpAddress(IPAddress.Loopback);
+        }
+
         if (host is not null)
         {
             names.AddDnsName(host);
@@ -74,7 +82,7 @@ public sealed class Authority
             request.CertificateExtensions.Add(X509AuthorityKeyIdentifierExtension.CreateFromCertificate(_certificate, true, false));
         }
 
-        using var issued = request.Create(_certificate, From, isExpired ? From.AddHours(1) : Until, RandomNumberGenerator.GetBytes(8));
+        using var issued = request.Create(_certificate, From, isExpired ? From.AddHours(1) : until ?? Until, RandomNumberGenerator.GetBytes(8));
         var (certificateFile, keyFile) = (Path.Combine(_directory, $"{name}.pem"), Path.Combine(_directory, $"{name}-key.pem"));
         File.WriteAllText(certificateFile, issued.ExportCertificatePem() + (hasChain ? "\n" + _certificate.ExportCertificatePem() : ""));
         File.WriteAllText(keyFile, key.ExportPkcs8PrivateKeyPem());

@@ -69,6 +69,15 @@ public sealed class PostgresServer : IAsyncDisposable
         return standby;
     }
 
+    /// <summary>Creates a user that may create a schema and must log in with a password.</summary>
+    public async Task RequirePassword(string user, string password, CancellationToken cancellationToken)
+    {
+        await Execute($"CREATE ROLE {user} LOGIN PASSWORD '{password}'; GRANT CREATE ON DATABASE postgres TO {user}", cancellationToken);
+        var rules = Path.Combine(DataDirectory, "pg_hba.conf");
+        await File.WriteAllTextAsync(rules, $"host all {user} 127.0.0.1/32 scram-sha-256\n{await File.ReadAllTextAsync(rules, cancellationToken)}", cancellationToken);
+        await Execute("SELECT pg_reload_conf()", cancellationToken);
+    }
+
     /// <summary>Makes a standby the primary.</summary>
     public async Task Promote(CancellationToken cancellationToken)
     {

@@ -11,7 +11,6 @@ public sealed class TcpProxy : IAsyncDisposable
 
     private static readonly TimeSpan TricklingPause = TimeSpan.FromMilliseconds(5);
 
-    private readonly int _target;
     private readonly TcpListener _listener;
     private readonly CancellationTokenSource _stopping = new();
     private readonly ConcurrentDictionary<Link, byte> _links = new();
@@ -20,7 +19,7 @@ public sealed class TcpProxy : IAsyncDisposable
 
     private TcpProxy(int target)
     {
-        _target = target;
+        Target = target;
         Port = LoopbackPorts.Take();
         _listener = new TcpListener(IPAddress.Loopback, Port);
         _listener.Start();
@@ -50,6 +49,9 @@ public sealed class TcpProxy : IAsyncDisposable
     }
 
     public int Port { get; }
+
+    /// <summary>The port to which new connections go. Changing it acts like changing a DNS record.</summary>
+    public int Target { get; set; }
 
     /// <summary>Connections that were cut with an answer on them.</summary>
     public int AnswersCut { get; private set; }
@@ -102,7 +104,7 @@ public sealed class TcpProxy : IAsyncDisposable
         _links.TryAdd(link, 0);
         try
         {
-            await link.Server.ConnectAsync(IPAddress.Loopback, _target, _stopping.Token);
+            await link.Server.ConnectAsync(IPAddress.Loopback, Target, _stopping.Token);
             await Task.WhenAny(
                 Pass(link.Client.GetStream(), link.Server.GetStream(), areAnswers: false, link),
                 Pass(link.Server.GetStream(), link.Client.GetStream(), areAnswers: true, link));

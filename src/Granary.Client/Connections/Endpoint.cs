@@ -56,9 +56,7 @@ internal sealed class Endpoint : IDisposable
         {
             var authorities = options.TrustedAuthorities;
             handler.SslOptions.CertificateChainPolicy = ChainTrust.Policy(authorities);
-            handler.SslOptions.RemoteCertificateValidationCallback = (_, _, chain, errors) =>
-                errors == SslPolicyErrors.None
-                || (errors == SslPolicyErrors.RemoteCertificateChainErrors && ChainTrust.Objection(chain!, authorities) is null);
+            handler.SslOptions.RemoteCertificateValidationCallback = (_, server, chain, errors) => ChainTrust.AcceptsServer(server, chain, errors, authorities);
         }
 
         return handler;

@@ -43,7 +43,7 @@ public sealed partial class CommitLog : ICommitLog, IDisposable
         _waiting = new WaitingRecords(_metrics);
         _replicaFlush = new ReplicaFlush(records, replica, options.MaxReplayBytes, logger);
         _room = new LogRoom(records, _replicaFlush, options.Room, logger);
-        _groups = new GroupCommit(records, replica, _replicaFlush, _room, options);
+        _groups = new GroupCommit(records, replica, _replicaFlush, _room, options, logger);
         _flushesAtClose = options.FlushesAtClose;
         replica.WhenFull = WaitForRoom;
         _thread = new Thread(Run) { IsBackground = true, Name = "granary commit log" };
@@ -158,7 +158,7 @@ public sealed partial class CommitLog : ICommitLog, IDisposable
             {
                 if (IsLost)
                 {
-                    throw new InvalidOperationException("Another process leads.");
+                    throw new InvalidOperationException("Leadership was lost.");
                 }
 
                 if (group.Count > 0)
@@ -234,7 +234,7 @@ public sealed partial class CommitLog : ICommitLog, IDisposable
         [LoggerMessage(1, LogLevel.Critical, "The commit log failed: nothing can be written any more.")]
         public static partial void Failed(ILogger logger, Exception exception);
 
-        [LoggerMessage(4, LogLevel.Warning, "This process leads no more: the outcome of {Count} records is unknown.")]
+        [LoggerMessage(4, LogLevel.Warning, "Leadership was lost: the outcome of {Count} records is unknown.")]
         public static partial void Lost(ILogger logger, int count);
     }
 }

@@ -23,7 +23,7 @@ public sealed class CommitLogMetrics
             "granary.log.group.commits", description: "Commits that shared one flush.");
         Bytes = meter.CreateCounter<long>("granary.log.bytes", "By", "Bytes of records that went into the log.");
         SlowGroups = meter.CreateCounter<int>(
-            "granary.log.groups.slow", description: "Groups that took more than 100 ms to be durable and applied.");
+            "granary.log.groups.slow", description: "Groups that took longer than --warning-apply-duration to be durable and applied.");
         FailedRecords = meter.CreateCounter<int>(
             "granary.log.records.failed", description: "Records that were not written, or nobody knows.");
         Pending = meter.CreateUpDownCounter<int>(

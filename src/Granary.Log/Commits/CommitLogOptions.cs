@@ -21,6 +21,9 @@ public sealed record CommitLogOptions
     /// <summary>Tells what the disk has room for; null where there is none to fill.</summary>
     public Func<DiskRoom>? Room { get; init; }
 
+    /// <summary>A group that takes longer to become durable and be applied is counted and logged.</summary>
+    public TimeSpan SlowThreshold { get; init; } = TimeSpan.FromMilliseconds(100);
+
     /// <summary>The server's log metrics, which continue across terms.</summary>
     public CommitLogMetrics Metrics { get; init; } = new(NullMeterFactory.Instance);
 }

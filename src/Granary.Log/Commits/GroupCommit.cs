@@ -5,6 +5,7 @@ using Granary.Mvcc;
 using Granary.Mvcc.Errors;
 using Granary.Storage.Replicas;
 using Granary.Storage.Stores;
+using Microsoft.Extensions.Logging;
 
 namespace Granary.Log.Commits;
 
@@ -12,10 +13,11 @@ namespace Granary.Log.Commits;
 /// Commits what waits as one group: gives each its place, writes all of it, flushes once, applies it to the replica and answers. Nothing is
 /// answered or visible before it is durable. One thread commits at a time.
 /// </summary>
-internal sealed class GroupCommit
+internal sealed partial class GroupCommit
 {
-    private static readonly TimeSpan Slow = TimeSpan.FromMilliseconds(100);
-
+    private readonly TimeSpan _slowThreshold;
+    private readonly MessageThrottle _slowThrottle = new();
+    private readonly ILogger _logger;
     private readonly IRecordLog _records;
     private readonly Replica _replica;
     private readonly ReplicaFlush _replicaFlush;
@@ -25,8 +27,10 @@ internal sealed class GroupCommit
     private readonly Sequencer _sequencer;
 
     /// <summary>Takes over a log whose records have all been applied to the replica, and begins a new term in it.</summary>
-    public GroupCommit(IRecordLog records, Replica replica, ReplicaFlush replicaFlush, LogRoom room, CommitLogOptions options)
+    public GroupCommit(IRecordLog records, Replica replica, ReplicaFlush replicaFlush, LogRoom room, CommitLogOptions options, ILogger logger)
     {
+        _slowThreshold = options.SlowThreshold;
+        _logger = logger;
         _records = records;
         _replica = replica;
         _replicaFlush = replicaFlush;
@@ -60,9 +64,13 @@ internal sealed class GroupCommit
 
         Apply(group, span);
         _metrics.Apply.Record(Stopwatch.GetElapsedTime(flushed).TotalSeconds);
-        if (Stopwatch.GetElapsedTime(begin) > Slow)
+        if (Stopwatch.GetElapsedTime(begin) is var took && took > _slowThreshold)
         {
             _metrics.SlowGroups.Add(1);
+            if (_slowThrottle.TryPass(out var suppressed))
+            {
+                LogSlow(_logger, group.Count, took.TotalMilliseconds, Stopwatch.GetElapsedTime(begin, flushed).TotalMilliseconds, _slowThreshold.TotalMilliseconds, suppressed);
+            }
         }
 
         span?.SetTag("granary.revision", _sequencer.LastRevision);
@@ -172,4 +180,8 @@ internal sealed class GroupCommit
         _replicaFlush.Note(_encoded.Written.Length);
         return _records.EndRecord();
     }
+
+    [LoggerMessage(
+        5, LogLevel.Warning, "apply request took too long: {Count} records took {Milliseconds:0.###} ms, {Durable:0.###} ms of it to become durable, expected at most {Expected:0.###} ms{Suppressed}")]
+    private static partial void LogSlow(ILogger logger, int count, double milliseconds, double durable, double expected, string suppressed);
 }

@@ -1,4 +1,5 @@
 using Granary.Log.Engines.Embedded;
+using Granary.Storage;
 
 namespace Granary.Log.Migrations;
 
@@ -40,7 +41,8 @@ internal sealed class StoreSwap(string store, string work, ILogFiles files)
 
     public void Begin()
     {
-        Directory.CreateDirectory(New);
+        PrivateFiles.CreateDirectory(work);
+        PrivateFiles.CreateDirectory(New);
         SyncBothDirectories();
     }
 

@@ -45,6 +45,7 @@ public sealed record EtcdError(StatusCode Code, string Text)
     public static readonly EtcdError LearnerNotReady =
         new(StatusCode.FailedPrecondition, "etcdserver: can only promote a learner member which is in sync with leader");
     public static readonly EtcdError NotSupportedForLearner = new(StatusCode.FailedPrecondition, "etcdserver: rpc not supported for learner");
+    public static readonly EtcdError NotSupportedForLearnerBefore36 = NotSupportedForLearner with { Code = StatusCode.Unavailable };
     public static readonly EtcdError MemberNotLearner = new(StatusCode.FailedPrecondition, "etcdserver: can only promote a learner member");
 
     /// <summary>etcd declares FailedPrecondition for this one, but what reaches a client is Unknown.</summary>

@@ -1,6 +1,7 @@
 using System.Buffers;
 using System.Text.Json;
 using Granary.Server.Configuration;
+using Granary.Storage;
 
 namespace Granary.Server.Audit;
 
@@ -31,7 +32,7 @@ internal sealed class AuditLog : IDisposable
         }
         catch (Exception exception) when (exception is IOException or UnauthorizedAccessException)
         {
-            throw new SettingsException($"--audit-log: {target} cannot be written: {exception.Message}");
+            throw new SettingsException($"--audit-log: {target} cannot be written: {SystemErrors.OfFile(exception, target)}");
         }
 
         _lookedAt = time.GetTimestamp();
@@ -90,12 +91,7 @@ internal sealed class AuditLog : IDisposable
         }
 
         var options = new FileStreamOptions { Mode = FileMode.OpenOrCreate, Access = FileAccess.Write, Share = FileShare.ReadWrite | FileShare.Delete, BufferSize = 0 };
-        if (!OperatingSystem.IsWindows())
-        {
-            options.UnixCreateMode = UnixFileMode.UserRead | UnixFileMode.UserWrite;
-        }
-
-        var file = new FileStream(_path, options);
+        var file = PrivateFiles.Open(_path, options);
         EndLastLine(file);
         return file;
     }

@@ -1,5 +1,6 @@
 using System.CommandLine;
 using System.CommandLine.Parsing;
+using Granary.Log.Engines.Postgres.ConnectionStrings;
 using Granary.Server.Commands;
 using Granary.Server.Hosting;
 
@@ -33,13 +34,13 @@ internal static class CommandLine
         if (parsed.Errors.Count > 0)
         {
             var standardError = parsed.CommandResult.Command is RootCommand or { Name: ServeCommand } ? StandardErrorOf(parsed) : new StandardError(LogFormat.Text);
-            standardError.Fail(parsed.Errors[0].Message);
+            standardError.Fail(UsageError(parsed, args));
             standardError.Tell("usage: granary [COMMAND] [--FLAG=VALUE ...]; --help behind a command lists its flags");
             return UsageExitCode;
         }
 
         // The library would listen for signals only when the command has come to its first wait.
-        using var termination = new Termination(2 * GranaryServer.ShutdownTimeout);
+        using var termination = new Termination(GranaryServer.ExitTimeout);
         return await parsed.InvokeAsync(
             new InvocationConfiguration { EnableDefaultExceptionHandler = false, ProcessTerminationTimeout = null }, termination.Requested);
     }
@@ -154,10 +155,21 @@ internal static class CommandLine
         catch (Exception exception)
         {
             // Whatever it is: a line for people, and the whole of it for whoever asks.
-            var isDebug = flags.GetValueOrDefault("log-level") == "debug";
+            var isDebug = "debug".Equals(flags.GetValueOrDefault("log-level"), StringComparison.OrdinalIgnoreCase);
             standardError.Fail($"cannot serve: {(isDebug ? exception : exception.GetBaseException().Message)}");
             return 1;
         }
+    }
+
+    // The parser quotes the argument that it rejects. If the shell has split an unquoted connection string, that may be any part of a password.
+    private static string UsageError(ParseResult parsed, string[] args)
+    {
+        var postgres = Array.FindIndex(args, static arg => (arg.StartsWith('-') && arg.TrimStart('-').Split('=')[0] == "postgres") || PostgresConnectionString.MayContainPassword(arg));
+        var rejected = parsed.UnmatchedTokens is [var token, ..] ? Array.FindLastIndex(args, arg => DoubleDash(arg).Contains(token, StringComparison.Ordinal)) : -1;
+        var message = parsed.Errors[0].Message;
+        return postgres >= 0 && (rejected >= postgres || PostgresConnectionString.MayContainPassword(message))
+            ? $"argument {Math.Max(rejected, postgres) + 1} is not a known flag. It is not shown, because it may be part of a connection string, which needs quotes if it has spaces"
+            : message;
     }
 
     /// <summary>In the form that was asked for, whatever else is wrong with what was given.</summary>

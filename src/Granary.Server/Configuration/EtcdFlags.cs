@@ -36,8 +36,7 @@ internal static class EtcdFlags
         "v2-deprecation",
 
         // Logs.
-        "logger", "log-output", "log-outputs", "log-package-levels", "log-rotation-config-json", "warning-apply-duration",
-        "experimental-warning-apply-duration", "warning-unary-request-duration", "experimental-warning-unary-request-duration",
+        "logger", "log-output", "log-outputs", "log-package-levels", "log-rotation-config-json",
 
         // Of versions before 3, which etcd itself ignores.
         "cluster-active-size", "cluster-remove-delay", "cluster-sync-interval", "config", "max-result-buffer", "max-retry-attempts",
@@ -95,7 +94,7 @@ internal static class EtcdFlags
 
     // A file may spell out what is not wanted.
     private static EtcdFlag Section(string name, string objection) =>
-        new(name, value => value.Equals("false", StringComparison.OrdinalIgnoreCase) ? null : objection, IsInFilesOnly: true);
+        new(name, value => FlagValues.IsFalse(value) ? null : objection, IsInFilesOnly: true);
 
     // NAME=URL, and the same name again for each further URL of a member.
     private static string? SeveralMembers(string value)

@@ -154,6 +154,15 @@ internal sealed record ServerOptions
 
     public LogFormat LogFormat { get; init; } = LogFormat.Text;
 
+    /// <summary>A group of writes or a range that takes longer is logged.</summary>
+    public TimeSpan WarningApplyDuration { get; init; } = TimeSpan.FromMilliseconds(100);
+
+    /// <summary>A unary call that takes longer is logged.</summary>
+    public TimeSpan WarningUnaryRequestDuration { get; init; } = TimeSpan.FromMilliseconds(300);
+
+    /// <summary>Warnings about settings that are valid but probably not what the operator meant; logged at the start.</summary>
+    public IReadOnlyList<string> Advisories { get; init; } = [];
+
     public TracingOptions? Tracing { get; init; }
 
     public string EffectiveDataDirectory => DataDirectory ?? Name + ".granary";

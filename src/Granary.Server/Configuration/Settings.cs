@@ -1,6 +1,6 @@
 using System.Collections;
 using System.Security.Authentication;
-using YamlDotNet.Core;
+using Granary.Log.Engines.Postgres.ConnectionStrings;
 
 namespace Granary.Server.Configuration;
 
@@ -11,10 +11,6 @@ namespace Granary.Server.Configuration;
 internal static class Settings
 {
     private const string ConfigFileVariable = "ETCD_CONFIG_FILE";
-
-    private const string ClientSecuritySection = "client-transport-security";
-
-    private const string PeerSecuritySection = "peer-transport-security";
 
     private const string TracingSwitch = "enable-distributed-tracing";
 
@@ -33,7 +29,7 @@ internal static class Settings
         // Who is refused has one line to read.
         var warnings = new List<string>();
         var values = configFile is null ? FromFlagsAndEnvironment(flags, environment, warnings.Add) : FromFile(configFile, flags, warnings.Add);
-        var options = Apply(values, warnings.Add);
+        var options = Apply(values, environment, warnings.Add);
         warnings.ForEach(warn);
         return options;
     }
@@ -49,7 +45,7 @@ internal static class Settings
         {
             if ((configFile ?? NamedIn(environment, ConfigFileVariable)) is { } file)
             {
-                given = Entries(file).GetValueOrDefault(LogFormatFlag.Name)?.ToString();
+                given = ConfigFile.Read(file).FindLast(static entry => entry.Key == LogFormatFlag.Name).Value as string;
             }
         }
         catch (SettingsException)
@@ -136,16 +132,29 @@ internal static class Settings
             warn($"{path} is the only source of settings: all other flags are ignored");
         }
 
+        var entries = ConfigFile.Read(path);
+        if (entries.Count == 0)
+        {
+            warn($"{path} contains no settings: the server starts with the defaults");
+        }
+
         var settings = new List<Setting>();
-        var entries = Entries(path).SelectMany(Opened).ToList();
-        var hasMembers = entries.Exists(static entry => SharesLog(entry.Key, entry.Value?.ToString()));
+        var hasMembers = entries.Exists(static entry => SharesLog(entry.Key, entry.Value as string));
         foreach (var (name, value) in entries)
         {
-            var texts = Texts($"{path}: {name}", value).ToList();
+            // A connection string that was wrapped onto the next line can end up as a name.
+            var shownName = name.All(static letter => char.IsAsciiLetterOrDigit(letter) || letter is '-' or '_') || !hasMembers ? name : "(hidden)";
+            var texts = ConfigFile.Texts($"{path}: {shownName}", value).ToList();
             if (Flags.Effective.FirstOrDefault(flag => flag.Name == name) is { } flag)
             {
+                if (value is Dictionary<string, object?> { Count: > 0 })
+                {
+                    throw new SettingsException($"{path}: {name} needs a value, not a section");
+                }
+
                 // etcd's files have durations in nanoseconds.
-                settings.AddRange(texts.Select(text => new Setting(flag, flag.IsDuration && text.Value.All(char.IsAsciiDigit) ? $"{text.Value}ns" : text.Value, text.Source)));
+                settings.AddRange(texts.Select(text => new Setting(
+                    flag, flag.IsDuration && FlagValues.Number(text.Value) is { } number ? FormattableString.Invariant($"{number}ns") : text.Value, text.Source)));
             }
             else if (EtcdFlags.ByName.TryGetValue(name, out var etcdFlag))
             {
@@ -155,9 +164,15 @@ internal static class Settings
                     warn($"{path}: {name} has no meaning here and is ignored");
                 }
             }
+            else if (texts.Count == 0)
+            {
+                warn($"{path}: {shownName} is not a setting and has no value, so it is ignored");
+            }
             else
             {
-                throw new SettingsException($"{path}: there is no setting \"{name}\"; granary serve --help lists them");
+                // etcd ignores it. But a misspelled or obsolete TLS setting would leave the server open without notice.
+                var remedy = name is "ca-file" or "peer-ca-file" ? "it is now called trusted-ca-file" : "granary serve --help lists them";
+                throw new SettingsException($"{path}: there is no setting \"{shownName}\"; {remedy}");
             }
         }
 
@@ -166,44 +181,7 @@ internal static class Settings
 
     private static bool SharesLog(string name, string? value) => name == "engine" && nameof(Engine.Postgres).Equals(value, StringComparison.OrdinalIgnoreCase);
 
-    // What secures connections has sections of its own, whose entries are named as the flags are, but for where those speak of peers.
-    private static IEnumerable<KeyValuePair<string, object?>> Opened(KeyValuePair<string, object?> entry) =>
-        entry.Key is not (ClientSecuritySection or PeerSecuritySection) ? [entry]
-        : entry.Value is Dictionary<string, object?> section ? section.Select(inner => KeyValuePair.Create(FlagOf(entry.Key, inner.Key), inner.Value))
-        : entry.Value is null or "" or "false" ? []
-        : throw new SettingsException($"{entry.Key} is a section: its settings stand below it");
-
-    private static string FlagOf(string section, string name) =>
-        section == ClientSecuritySection ? (name == "allowed-hostname" ? "client-cert-allowed-hostname" : name)
-        : name.StartsWith("allowed-", StringComparison.Ordinal) ? $"peer-cert-{name}"
-        : $"peer-{name}";
-
-    private static Dictionary<string, object?> Entries(string path)
-    {
-        try
-        {
-            return YamlFile.Entries(File.ReadAllText(path));
-        }
-        catch (Exception exception) when (exception is IOException or UnauthorizedAccessException)
-        {
-            throw new SettingsException($"cannot read the configuration file {path}: {exception.Message}");
-        }
-        catch (YamlException exception)
-        {
-            throw new SettingsException($"{path}, line {exception.Start.Line}: {exception.Message}");
-        }
-    }
-
-    /// <summary>What is set at a place in a file: nothing where nothing stands behind the name, each entry of a section.</summary>
-    private static IEnumerable<(string Value, string Source)> Texts(string source, object? value) => value switch
-    {
-        null or "" => [],
-        Dictionary<string, object?> section => section.SelectMany(entry => Texts($"{source}.{entry.Key}", entry.Value)),
-        IEnumerable<object> list => Texts(source, string.Join(',', list)),
-        _ => [(value.ToString()!, source)],
-    };
-
-    private static ServerOptions Apply(List<Setting> settings, Action<string> warn)
+    private static ServerOptions Apply(List<Setting> settings, IDictionary environment, Action<string> warn)
     {
         var options = new ServerOptions();
         foreach (var setting in settings)
@@ -214,7 +192,8 @@ internal static class Settings
             }
             catch (FormatException exception)
             {
-                throw new SettingsException($"{setting.Source}: {exception.Message}");
+                var problem = PostgresConnectionString.MayContainPassword(setting.Value) ? "the value is invalid, and is not shown because it may contain a password" : exception.Message;
+                throw new SettingsException($"{setting.Source}: {problem}");
             }
         }
 
@@ -229,7 +208,7 @@ internal static class Settings
             throw new SettingsException("--enable-grain-dashboard is opened from the console, which needs --enable-console and --enable-grpc-gateway: leave both on");
         }
 
-        CheckTls(options);
+        options = options with { Advisories = [.. settings.Where(StartsWithTilde).Select(TildeAdvisory), .. CheckTls(options)] };
         if (options.Engine == Engine.Postgres)
         {
             CheckPeerTls(options);
@@ -237,11 +216,11 @@ internal static class Settings
         else
         {
             // Those who set etcd up give them to a single member too.
-            settings.Where(static setting => setting.Flag.Name.StartsWith("peer-", StringComparison.Ordinal) && setting.Value is not "false").ToList()
+            settings.Where(static setting => setting.Flag.Name.StartsWith("peer-", StringComparison.Ordinal) && !FlagValues.IsFalse(setting.Value)).ToList()
                 .ForEach(peers => warn($"{peers.Source} is for TLS between members, of which there is one without --engine=postgres, and is ignored"));
         }
 
-        options = WithPostgres(options);
+        options = WithPostgres(options, environment);
         try
         {
             options = options with { AutoCompaction = Flags.AutoCompaction(options.AutoCompactionMode, options.AutoCompactionRetention) };
@@ -256,12 +235,12 @@ internal static class Settings
     }
 
     // etcd waits five seconds and two elections for what it cannot know sooner, and asks for as many signs of life in the time of one.
-    private static ServerOptions WithPostgres(ServerOptions options)
+    private static ServerOptions WithPostgres(ServerOptions options, IDictionary environment)
     {
         var postgres = options.Postgres;
-        if (options.Engine == Engine.Postgres && postgres.ConnectionString.Length == 0)
+        if (options.Engine == Engine.Postgres && postgres.ConnectionString.Length == 0 && !PostgresConnectionString.IsIn(environment))
         {
-            throw new SettingsException("--engine=postgres needs the connection string of the database: by --postgres or GRANARY_POSTGRES, or as postgres in the configuration file if there is one");
+            throw new SettingsException("--engine=postgres needs the connection string of the database: set --postgres, GRANARY_POSTGRES, postgres in the configuration file, or PGHOST and the other PG* variables");
         }
 
         if (options.Engine != Engine.Postgres && postgres.ConnectionString.Length > 0)
@@ -280,16 +259,40 @@ internal static class Settings
             throw new SettingsException($"--election-timeout[{postgres.LeaseTime.TotalMilliseconds}ms] is too long, and should be set less than 50000ms");
         }
 
-        return options with { Postgres = postgres with { ProofTimeout = TimeSpan.FromSeconds(5) + (2 * postgres.LeaseTime) } };
+        try
+        {
+            var connectionString = options.Engine == Engine.Postgres ? PostgresConnectionString.Normalize(postgres.ConnectionString, environment) : "";
+            return options with { Postgres = postgres with { ConnectionString = connectionString, ProofTimeout = TimeSpan.FromSeconds(5) + (2 * postgres.LeaseTime) } };
+        }
+        catch (FormatException exception)
+        {
+            throw new SettingsException($"--postgres: the connection string cannot be used: {exception.Message}");
+        }
     }
 
-    private static void CheckTls(ServerOptions options)
+    private static bool StartsWithTilde(Setting setting) => setting.Flag.Name switch
+    {
+        "data-dir" or "audit-log" or [.., '-', 'f', 'i', 'l', 'e'] => setting.Value.StartsWith('~'),
+        "auth-token" => setting.Value.Contains("key=~", StringComparison.Ordinal),
+        _ => false,
+    };
+
+    private static string TildeAdvisory(Setting setting) =>
+        $"{setting.Source}: ~ is not expanded, so the path is below {Environment.CurrentDirectory}. Write the full path if you mean the home directory";
+
+    /// <summary>Checks the TLS settings for clients, and returns warnings about them.</summary>
+    private static string[] CheckTls(ServerOptions options)
     {
         var tls = options.Tls;
-        var secure = options.AllListenUrls.FirstOrDefault(static url => url.IsSecure);
-        MustBelongTogether(tls.CertificateFile, tls.KeyFile, "");
+        if (options.AllListenUrls.FirstOrDefault(static url => url.IsSecure) is not { } secure)
+        {
+            return tls.RequiresClientCertificate
+                ? ["--client-cert-auth and --trusted-ca-file have no effect, because no client URL uses TLS: clients connect without a certificate. Listen on https:// to require one"]
+                : [];
+        }
 
-        if (secure is not null && !tls.HasCertificate && !tls.AutoTls)
+        MustBelongTogether(tls.CertificateFile, tls.KeyFile, "");
+        if (!tls.HasCertificate && !tls.AutoTls)
         {
             throw new SettingsException($"cannot listen on {secure} without a certificate: name one by --cert-file and --key-file, or have one made by --auto-tls");
         }
@@ -308,6 +311,8 @@ internal static class Settings
         {
             throw new SettingsException("--cipher-suites chooses among those of TLS 1.2, which --tls-min-version=TLS1.3 does not speak: leave one of the two out");
         }
+
+        return [];
     }
 
     private static void CheckPeerTls(ServerOptions options)

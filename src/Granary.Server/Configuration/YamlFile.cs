@@ -9,51 +9,94 @@ internal sealed class YamlFile
     // No setting is deeper than two. A file must not exhaust the stack.
     private const int Deepest = 32;
 
+    // Nested aliases multiply, so a small file could otherwise describe billions of values.
+    private const int MaxNodes = 10_000;
+
     // YAML's own, such as !!str.
     private const string OwnTags = "tag:yaml.org,2002:";
 
+    // Bounds the search for the line of a syntax error.
+    private const int MaxReparsedCharacters = 16 << 20;
+
     private readonly Parser _parser;
-    private readonly Dictionary<AnchorName, object?> _anchors = [];
+    private readonly Dictionary<AnchorName, (object? Value, int Nodes)> _anchors = [];
+    private int _nodes;
 
     private YamlFile(string text) => _parser = new Parser(new StringReader(text));
 
     /// <summary>The entries at the top. A value is null, a string, a list of values, or entries again. The last of several entries with one name holds.</summary>
-    /// <exception cref="YamlException">The text is no YAML, or is not one document of names with values.</exception>
+    /// <exception cref="FormatException">The text is not one YAML document of names with values. The message starts with the line.</exception>
     public static Dictionary<string, object?> Entries(string text)
     {
-        var file = new YamlFile(text);
         try
         {
-            return file.Document();
+            return new YamlFile(text).Document();
         }
-        catch (Exception exception) when (exception is InvalidOperationException or ArgumentException or OverflowException)
+        catch (Exception exception) when (IsSyntaxError(exception))
         {
-            // The library's scanner tells of some faults in these ways.
-            throw Refusal(file._parser.Current ?? new StreamStart(), "what follows is no YAML");
+            var (number, line) = FindSyntaxError(text) ?? ((exception as YamlException)?.End.Line ?? 1, "");
+            var isTabbed = line[..^line.TrimStart().Length].Contains('\t', StringComparison.Ordinal);
+            throw new FormatException($"line {number}: {(isTabbed ? "a tab cannot indent YAML: use spaces" : "this is not valid YAML: check its indentation, quotes, brackets and colons")}");
         }
+    }
+
+    // The library's scanner reports some errors with the last three types.
+    private static bool IsSyntaxError(Exception exception) => exception is YamlException or InvalidOperationException or ArgumentException or OverflowException;
+
+    /// <summary>Returns the line after the longest valid prefix. The library's own position may be the start of an enclosing node, or missing.</summary>
+    private static (long Number, string Line)? FindSyntaxError(string text)
+    {
+        var lines = text.ReplaceLineEndings("\n").Split('\n');
+        for (var (count, reparsed) = (lines.Length - 1, 0); count >= 0 && reparsed < MaxReparsedCharacters; count--)
+        {
+            var prefix = string.Join('\n', lines[..count]);
+            reparsed += prefix.Length;
+            try
+            {
+                for (var parser = new Parser(new StringReader(prefix)); parser.MoveNext();)
+                {
+                }
+
+                return (count + 1, lines[count]);
+            }
+            catch (Exception exception) when (IsSyntaxError(exception))
+            {
+                // The error is in this prefix.
+            }
+        }
+
+        return null;
     }
 
     private Dictionary<string, object?> Document()
     {
         _parser.Consume<StreamStart>();
-        if (!_parser.TryConsume<DocumentStart>(out var start))
+        Dictionary<string, object?>? entries = null;
+
+        // Templates leave empty documents around the one with the settings.
+        while (_parser.TryConsume<DocumentStart>(out var start))
         {
-            return [];
+            if (Value(0) is { } top)
+            {
+                entries = entries is not null ? throw Refusal(start, "a second document starts here: merge the two")
+                    : top as Dictionary<string, object?> ?? throw Refusal(start, "settings are written as name: value");
+            }
+
+            _parser.Consume<DocumentEnd>();
         }
 
-        var top = Value(0);
-        _parser.Consume<DocumentEnd>();
-        _parser.Consume<StreamEnd>();
-        return top is null ? [] : top as Dictionary<string, object?> ?? throw Refusal(start, "settings are written as name: value");
+        return entries ?? [];
     }
 
     private object? Value(int depth)
     {
         if (_parser.TryConsume<AnchorAlias>(out var alias))
         {
-            return _anchors.TryGetValue(alias.Value, out var known) ? known : throw Refusal(alias, $"there is no anchor &{alias.Value} before this");
+            var known = _anchors.TryGetValue(alias.Value, out var found) ? found : throw Refusal(alias, $"there is no anchor &{alias.Value} before this");
+            return (_nodes += known.Nodes) <= MaxNodes ? known.Value : throw Refusal(alias, "the aliases expand to too many values");
         }
 
+        var nodesBefore = _nodes++;
         var node = _parser.Consume<NodeEvent>();
         object? value = node switch
         {
@@ -66,7 +109,7 @@ internal sealed class YamlFile
         };
         if (!node.Anchor.IsEmpty)
         {
-            _anchors[node.Anchor] = value;
+            _anchors[node.Anchor] = (value, _nodes - nodesBefore);
         }
 
         return value;
@@ -89,11 +132,21 @@ internal sealed class YamlFile
         while (!_parser.TryConsume<MappingEnd>(out _))
         {
             var name = Value(depth) as string ?? throw Refusal(start, "a setting's name is a text");
-            entries[name] = Value(depth);
+            var value = Value(depth);
+            if (name != "<<")
+            {
+                entries[name] = value;
+                continue;
+            }
+
+            foreach (var (key, merged) in (value as List<object?> ?? [value]).SelectMany(one => one as Dictionary<string, object?> ?? throw Refusal(start, "<< needs a section")))
+            {
+                entries.TryAdd(key, merged);
+            }
         }
 
         return entries;
     }
 
-    private static YamlException Refusal(ParsingEvent at, string reason) => new(at.Start, at.End, reason);
+    private static FormatException Refusal(ParsingEvent at, string reason) => new($"line {at.Start.Line}: {reason}");
 }

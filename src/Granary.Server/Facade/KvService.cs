@@ -8,6 +8,7 @@ using Granary.Server.Configuration;
 using Granary.Server.Identity;
 using Granary.Server.Metrics;
 using Grpc.Core;
+using Microsoft.AspNetCore.Http.Features;
 
 namespace Granary.Server.Facade;
 
@@ -17,7 +18,7 @@ internal sealed class KvService(
 {
     public override async Task<RangeResponse> Range(RangeRequest request, ServerCallContext context)
     {
-        CallErrors.ThrowIf(RequestChecks.Check(request) ?? OfLearner(request));
+        CallErrors.ThrowIf(RequestChecks.Check(request) ?? OfLearner(request, context));
         using var span = GrainTrace.StartCall(request.RangeEnd.IsEmpty ? "KeyReads/Range" : "IKeyRangeReaderGrain/Range");
         var share = request.RangeEnd.IsEmpty || request.CountOnly ? null : LargeAnswers.Share(budget, context, RangeEvaluation.IsAsRead(request));
         try
@@ -35,7 +36,7 @@ internal sealed class KvService(
 
     public override async Task RangeStream(RangeRequest request, IServerStreamWriter<RangeStreamResponse> responseStream, ServerCallContext context)
     {
-        CallErrors.ThrowIf(RequestChecks.CheckStream(request) ?? OfLearner(request));
+        CallErrors.ThrowIf(RequestChecks.CheckStream(request) ?? OfLearner(request, context));
         using var span = GrainTrace.StartCall("IKeyRangeReaderGrain/ReadChunk");
         try
         {
@@ -158,5 +159,6 @@ internal sealed class KvService(
     }
 
     // Who never leads reads without asking the leader, or not at all.
-    private EtcdError? OfLearner(RangeRequest request) => leading.IsLearner && !request.Serializable ? EtcdError.NotSupportedForLearner : null;
+    private EtcdError? OfLearner(RangeRequest request, ServerCallContext context) =>
+        leading.IsLearner && !request.Serializable ? LearnerCalls.Refusal(context.Feature<IHttpRequestFeature>()?.Headers[LearnerCalls.VersionHeader]) : null;
 }

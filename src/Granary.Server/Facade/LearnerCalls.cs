@@ -8,6 +8,9 @@ namespace Granary.Server.Facade;
 /// <summary>Refuses what a learner does not answer: all but how it is, snapshots, and reads, of which it refuses those itself that need a leader.</summary>
 internal sealed class LearnerCalls(RequestDelegate next, ILeadership leadership)
 {
+    /// <summary>The header in which etcd's Go client sends its version.</summary>
+    public const string VersionHeader = "client-api-version";
+
     private static readonly FrozenSet<string> Answered = FrozenSet.Create(
         $"/{KV.Descriptor.FullName}/{nameof(KV.KVBase.Range)}",
         $"/{KV.Descriptor.FullName}/{nameof(KV.KVBase.RangeStream)}",
@@ -19,6 +22,13 @@ internal sealed class LearnerCalls(RequestDelegate next, ILeadership leadership)
     /// <summary>Whether a learner answers a method, by its path.</summary>
     public static bool Answers(string path) => Answered.Contains(path);
 
+    /// <summary>
+    /// The error for a client version. etcd's Go client moves on to its next endpoint only if the status code is the one of its own release, and that
+    /// code changed in 3.6.
+    /// </summary>
+    public static EtcdError Refusal(string? clientVersion) =>
+        clientVersion is ['3', '.', '4' or '5'] or ['3', '.', '4' or '5', '.', ..] ? EtcdError.NotSupportedForLearnerBefore36 : EtcdError.NotSupportedForLearner;
+
     public Task Invoke(HttpContext context)
     {
         if (!leadership.IsLearner || Answers(context.Request.Path.Value!))
@@ -26,7 +36,8 @@ internal sealed class LearnerCalls(RequestDelegate next, ILeadership leadership)
             return next(context);
         }
 
-        CallStatus.Write(context, EtcdError.NotSupportedForLearner.Code, EtcdError.NotSupportedForLearner.Text);
+        var refusal = Refusal(context.Request.Headers[VersionHeader]);
+        CallStatus.Write(context, refusal.Code, refusal.Text);
         return Task.CompletedTask;
     }
 }

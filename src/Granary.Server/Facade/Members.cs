@@ -1,52 +1,56 @@
 using Granary.Grains.Replication;
+using Granary.Log.Commits;
 using Granary.Log.Engines.Postgres;
 using Granary.Mvcc.Errors;
 using Granary.Server.Configuration;
+using Granary.Server.Membership;
 using Granary.Storage.Replicas;
-using Npgsql;
 using Orleans.Runtime;
 
 namespace Granary.Server.Facade;
 
 /// <summary>The members of the cluster: this one alone, or those in the database that they share.</summary>
-internal sealed class Members(Replica replica, Member member, ServerOptions options, PostgresDatabase? database = null, OtherReplicas? replicas = null)
+internal sealed class Members(
+    Replica replica, Member member, ILeadership leadership, ServerOptions options, PostgresDatabase? database = null, MemberDirectory? directory = null, OtherReplicas? replicas = null)
 {
     // The part of the log that a learner has to have, as with etcd.
     private const double InSync = 0.9;
 
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(2);
-
-    private volatile IReadOnlyList<Protos.Member>? _lastKnown;
+    private static readonly TimeSpan RefreshTimeout = TimeSpan.FromSeconds(1);
 
     /// <summary>Whether others can be members too.</summary>
     public bool AreShared => database is not null;
 
-    /// <param name="mustBeNew">Whether an older list will not do when the database cannot be reached.</param>
-    /// <exception cref="EtcdException">It cannot be reached.</exception>
+    /// <param name="mustBeNew">False if the last known list is acceptable while the database is unavailable or slow.</param>
+    /// <exception cref="EtcdException">The list must be new, and the database is unavailable.</exception>
     public async Task<IReadOnlyList<Protos.Member>> List(bool mustBeNew)
     {
-        if (database is null)
+        if (directory is null)
         {
             return [Self];
         }
 
-        try
+        if (mustBeNew)
         {
-            return _lastKnown = await Do(connection => PostgresMembers.Read(connection, database).Select(AsEtcd).ToList());
+            return [.. (await Do(directory.Refresh)).Select(AsEtcd)];
         }
-        catch (EtcdException) when (!mustBeNew && _lastKnown is { } known)
+
+        if (leadership.IsHeard)
         {
-            return known;
+            await ((Task)Do(directory.Refresh).WaitAsync(RefreshTimeout)).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
+
+        return [.. directory.LastKnown.Select(AsEtcd)];
     }
 
     /// <summary>Adds a member that is yet to be started, with one of its peer URLs.</summary>
     /// <exception cref="EtcdException">Another one has one of the URLs, there are too many learners, or the database cannot be reached.</exception>
-    public async Task<Protos.Member> Add(IReadOnlyList<string> urls, bool isLearner) => AsEtcd(await Do(connection => PostgresMembers.Add(connection, database!, urls, isLearner ? options.MaxLearners : null)));
+    public async Task<Protos.Member> Add(IReadOnlyList<string> urls, bool isLearner) => AsEtcd(await Do(session => PostgresMembers.Add(session, database!, urls, isLearner ? options.MaxLearners : null)));
 
     /// <summary>Has others reach a member by other URLs.</summary>
     /// <exception cref="EtcdException">There is no such member, another one has one of the URLs, or the database cannot be reached.</exception>
-    public Task SetPeerUrls(ulong id, IReadOnlyList<string> urls) => Do(connection => PostgresMembers.SetPeerUrls(connection, database!, id, urls));
+    public Task SetPeerUrls(ulong id, IReadOnlyList<string> urls) => Do(session => PostgresMembers.SetPeerUrls(session, database!, id, urls));
 
     /// <summary>Lets a learner lead as any other member, when it has almost all that this silo has.</summary>
     /// <exception cref="EtcdException">There is no such learner, it does not keep up, or the database cannot be reached.</exception>
@@ -57,16 +61,16 @@ internal sealed class Members(Replica replica, Member member, ServerOptions opti
             throw OfOnlyMember(id, EtcdError.MemberNotLearner);
         }
 
-        var learner = (await Do(connection => PostgresMembers.Read(connection, database))).FirstOrDefault(one => one.Id == id && one.IsLearner);
+        var learner = (await Do(session => PostgresMembers.Read(session, database))).FirstOrDefault(one => one.Id == id && one.IsLearner);
         EtcdException.ThrowIf(learner is null || await KeepsUp(learner, cancellationToken) ? null : EtcdError.LearnerNotReady);
-        await Do(connection => PostgresMembers.Promote(connection, database, id));
+        await Do(session => PostgresMembers.Promote(session, database, id));
     }
 
     /// <summary>Whether a member can lead at once: it runs, is no learner, and its disk has room.</summary>
     /// <exception cref="EtcdException">There is no such member, it is a learner or was never started, or the database cannot be reached.</exception>
     public async Task<bool> CanLead(ulong id, CancellationToken cancellationToken)
     {
-        var candidate = database is null ? null : (await Do(connection => PostgresMembers.Read(connection, database))).FirstOrDefault(one => one.Id == id && !one.IsLearner && one.Name.Length > 0);
+        var candidate = database is null ? null : (await Do(session => PostgresMembers.Read(session, database))).FirstOrDefault(one => one.Id == id && !one.IsLearner && one.Name.Length > 0);
         return candidate is null
             ? throw new EtcdException(EtcdError.BadLeaderTransferee)
             : await replicas!.Ask(candidate.Silo, static (replica, token) => replica.Successor(token), Patience, cancellationToken) == id;
@@ -75,7 +79,7 @@ internal sealed class Members(Replica replica, Member member, ServerOptions opti
     /// <summary>Removes a member: it leads no more from then on, and ends as soon as it sees it.</summary>
     /// <exception cref="EtcdException">There is no such member, nobody would be left to lead, or the database cannot be reached.</exception>
     public Task Remove(ulong id) =>
-        database is null ? throw OfOnlyMember(id, EtcdError.NotEnoughStartedMembers) : Do(connection => PostgresMembers.Remove(connection, database, id));
+        database is null ? throw OfOnlyMember(id, EtcdError.NotEnoughStartedMembers) : Do(session => PostgresMembers.Remove(session, database, id));
 
     private Protos.Member Self => new()
     {
@@ -93,13 +97,13 @@ internal sealed class Members(Replica replica, Member member, ServerOptions opti
         learner.Silo.Length > 0
         && await replicas!.Ask<long?>(learner.Silo, static async (replica, token) => await replica.AppliedIndex(token), Patience, cancellationToken) >= InSync * replica.State.AppliedIndex;
 
-    private async Task<T> Do<T>(Func<NpgsqlConnection, T> work)
+    private async Task<T> Do<T>(Func<PostgresSession, T> work)
     {
         try
         {
             return await database!.Run(work);
         }
-        catch (Exception exception) when (PostgresDatabase.IsPassing(exception))
+        catch (Exception exception) when (PostgresErrors.IsTransient(exception))
         {
             throw new EtcdException(EtcdError.Timeout);
         }

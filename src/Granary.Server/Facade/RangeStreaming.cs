@@ -61,7 +61,7 @@ internal sealed class RangeStreaming(GrainRouter router, Member member, ServerOp
 
     private int NextChunkPairs(int pairs, int bytes) =>
         bytes < options.MaxRequestBytes / 2 ? Math.Min(pairs * 2, 1 << 20)
-        : bytes > options.MaxRequestBytes * 2 ? Math.Max(pairs / 2, 1)
+        : bytes > options.MaxRequestBytes * 2L ? Math.Max(pairs / 2, 1)
         : pairs;
 
     private ValueTask<RangeResponse> Count(RangeRequest request, Caller caller, CancellationToken cancellationToken) =>

@@ -9,8 +9,9 @@ namespace Granary.Server.Facade;
 /// </summary>
 /// <param name="next">Serves the call.</param>
 /// <param name="metrics">Counts it.</param>
+/// <param name="slow">Logs it if it is slow.</param>
 /// <param name="services">Those of the server. None belongs to one call alone, for which else a scope would be made.</param>
-internal sealed class ServedCalls(RequestDelegate next, RpcMetrics metrics, IServiceProvider services)
+internal sealed class ServedCalls(RequestDelegate next, RpcMetrics metrics, SlowRequests slow, IServiceProvider services)
 {
     public async Task Invoke(HttpContext context)
     {
@@ -24,7 +25,7 @@ internal sealed class ServedCalls(RequestDelegate next, RpcMetrics metrics, ISer
         }
         finally
         {
-            metering.End(code ?? (context.RequestAborted.IsCancellationRequested ? StatusCode.Cancelled : StatusCode.Unknown));
+            metering.End(code ?? (context.RequestAborted.IsCancellationRequested ? StatusCode.Cancelled : StatusCode.Unknown), slow, context);
         }
 
         if (context.Features.Get<HeldBody>() is { } body)

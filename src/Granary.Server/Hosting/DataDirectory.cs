@@ -1,7 +1,10 @@
+using System.Globalization;
 using System.IO.Enumeration;
+using System.Text;
 using Granary.Log.Engines.Embedded;
 using Granary.Log.Migrations;
 using Granary.Server.Configuration;
+using Granary.Storage;
 using Granary.Storage.Migrations;
 using Granary.Storage.Snapshots;
 
@@ -48,9 +51,24 @@ internal sealed class DataDirectory
     public bool HasLog => Directory.Exists(Log);
 
     /// <summary>Whether the log is not here, but in a database.</summary>
-    public bool SharesLog => File.Exists(System.IO.Path.Combine(Path, SharedLogMark));
+    public bool SharesLog => File.Exists(SharedLogFile);
 
-    public void MarkSharedLog() => File.WriteAllBytes(System.IO.Path.Combine(Path, SharedLogMark), []);
+    /// <summary>The ID with which this directory last joined a cluster, or null.</summary>
+    public ulong? MemberId => SharesLog && ulong.TryParse(File.ReadAllText(SharedLogFile), NumberStyles.HexNumber, CultureInfo.InvariantCulture, out var id) ? id : null;
+
+    private string SharedLogFile => System.IO.Path.Combine(Path, SharedLogMark);
+
+    /// <summary>Marks the directory as a member's, and records the member's ID once it is known.</summary>
+    public void MarkSharedLog(ulong? memberId = null)
+    {
+        if (!SharesLog || (memberId is not null && memberId != MemberId))
+        {
+            // The ID has a fixed width, so that it is replaced by one write and never truncated.
+            using var file = PrivateFiles.Open(SharedLogFile, new FileStreamOptions { Mode = FileMode.OpenOrCreate, Access = FileAccess.Write });
+            file.Write(Encoding.ASCII.GetBytes(memberId?.ToString("x16", CultureInfo.InvariantCulture) ?? ""));
+            file.Flush(flushToDisk: true);
+        }
+    }
 
     /// <summary>Where the certificates are that the server makes itself.</summary>
     public static string CertificatesIn(string path) => System.IO.Path.Combine(System.IO.Path.GetFullPath(path), CertificatesName);
@@ -86,7 +104,7 @@ internal sealed class DataDirectory
     public static DataDirectory BeginUnfinished(string path)
     {
         var directory = Create(System.IO.Path.GetFullPath(path), [.. OwnPatterns, DownloadName]);
-        File.WriteAllBytes(System.IO.Path.Combine(directory.Path, UnfinishedMark), []);
+        PrivateFiles.WriteAllText(System.IO.Path.Combine(directory.Path, UnfinishedMark), "");
         return directory;
     }
 
@@ -113,13 +131,12 @@ internal sealed class DataDirectory
         }
         catch (Exception exception) when (exception is IOException or UnauthorizedAccessException)
         {
-            throw new SettingsException($"the data directory {Path} cannot be used: {exception.Message}");
+            throw new SettingsException($"the data directory {Path} cannot be used: {SystemErrors.OfFile(exception, Path)}");
         }
     }
 
     private static DataDirectory Create(string path, string[] ownPatterns)
     {
-        PrivateFiles.Begin();
         try
         {
             if (File.Exists(path))
@@ -131,13 +148,9 @@ internal sealed class DataDirectory
             {
                 RefuseStrangers(path, ownPatterns);
             }
-            else if (OperatingSystem.IsWindows())
-            {
-                Directory.CreateDirectory(path);
-            }
             else
             {
-                Directory.CreateDirectory(path, UnixFileMode.UserRead | UnixFileMode.UserWrite | UnixFileMode.UserExecute);
+                PrivateFiles.CreateDirectory(path);
             }
 
             var probe = System.IO.Path.Combine(path, ProbeName);
@@ -146,7 +159,7 @@ internal sealed class DataDirectory
         }
         catch (Exception exception) when (exception is IOException or UnauthorizedAccessException)
         {
-            throw new SettingsException($"the data directory {path} cannot be used: {exception.Message}");
+            throw new SettingsException($"the data directory {path} cannot be used: {SystemErrors.OfFile(exception, path)}");
         }
 
         return new DataDirectory(path);

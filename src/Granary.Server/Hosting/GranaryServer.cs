@@ -10,6 +10,7 @@ using Granary.Server.Membership;
 using Granary.Server.Tls;
 using Microsoft.AspNetCore.Connections;
 using Orleans.Configuration;
+using Orleans.Runtime.MembershipService;
 
 namespace Granary.Server.Hosting;
 
@@ -18,6 +19,9 @@ internal sealed partial class GranaryServer : IAsyncDisposable
 {
     /// <summary>How long a server that is told to stop goes on with what is in flight.</summary>
     public static readonly TimeSpan ShutdownTimeout = TimeSpan.FromSeconds(10);
+
+    /// <summary>The time after which a stopping process exits, whatever it is still waiting for.</summary>
+    public static readonly TimeSpan ExitTimeout = 2 * ShutdownTimeout;
 
     private readonly Diagnostics _diagnostics;
     private readonly Storage _storage;
@@ -46,18 +50,32 @@ internal sealed partial class GranaryServer : IAsyncDisposable
     /// <exception cref="ServerFailedException">It could not go on: it can write no more, its silo was declared dead, or a service has failed.</exception>
     public static async Task Run(ServerOptions options, CancellationToken cancellationToken, Action<ISiloBuilder>? configureSilo = null)
     {
+        using var watchdog = new CancellationTokenSource();
         await using var server = await Start(options, cancellationToken, configureSilo, isProgram: true);
         using var stopping = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, server._app.Lifetime.ApplicationStopping);
         await ((Task)server.Failed).WaitAsync(stopping.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         if (ServiceFailure.In(server.Services) is { } service)
         {
-            throw new ServerFailedException($"ended: {service}");
+            throw Failure($"ended: {service}");
         }
 
         if (server.Failed.IsCompleted)
         {
+            var failure = Failure($"ended, since nothing could be written any more: {await server.Failed}");
             await Task.Delay(FailureNotice, stopping.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-            throw new ServerFailedException($"ended, since nothing could be written any more: {await server.Failed}");
+            throw failure;
+        }
+
+        // A stop after a failure has the same time limit as one after a signal.
+        ServerFailedException Failure(string cause)
+        {
+            watchdog.Token.Register(() =>
+            {
+                new StandardError(options.LogFormat).Fail(cause);
+                Environment.Exit(ServerFailedException.ExitCode);
+            });
+            watchdog.CancelAfter(ExitTimeout);
+            return new ServerFailedException(cause);
         }
     }
 
@@ -77,6 +95,11 @@ internal sealed partial class GranaryServer : IAsyncDisposable
 
         var diagnostics = new Diagnostics(options);
         var loggers = diagnostics.Loggers;
+        foreach (var advisory in options.Advisories)
+        {
+            Log.Advisory(loggers.CreateLogger("Granary"), advisory);
+        }
+
         var opening = Task.Run(() => OpenStorage(options, diagnostics, cancellationToken), cancellationToken);
         WebApplicationBuilder builder;
         Storage storage;
@@ -103,7 +126,7 @@ internal sealed partial class GranaryServer : IAsyncDisposable
             }
 
             var simple = new SimpleTokens(options.AuthTokenTtl, TimeProvider.System);
-            builder.Services.AddSingleton<ITokens>(options.Jwt is { } jwt ? new JwtTokens(jwt, TimeProvider.System) : simple);
+            builder.Services.AddSingleton<ITokens>(options.Jwt is { } jwt ? new JwtTokens(jwt, TimeProvider.System, loggers.CreateLogger<JwtTokens>()) : simple);
             builder.Services.AddSingleton<ISessions>(simple);
             if (UsesTls(options))
             {
@@ -113,10 +136,12 @@ internal sealed partial class GranaryServer : IAsyncDisposable
             if (storage.Database is { } database)
             {
                 builder.Services.AddSingleton(database);
-                if (options.ListenPeerUrls[0].IsSecure)
+                var tls = options.ListenPeerUrls[0].IsSecure ? new PeerTls(options, database, loggers.CreateLogger<PeerTls>(), cancellationToken) : null;
+                builder.Services.AddOptions<SiloConnectionOptions>().Configure<PeerTraffic>((connections, traffic) =>
                 {
-                    new PeerTls(options, database, loggers.CreateLogger<PeerTls>(), cancellationToken).Secure(builder.Services);
-                }
+                    tls?.Secure(connections);
+                    traffic.Count(connections);
+                });
 
                 var name = PostgresStart.ClusterName(database, loggers.CreateLogger<SharedLog>(), cancellationToken);
                 builder.Services.Configure<ClusterOptions>(cluster => (cluster.ClusterId, cluster.ServiceId) = (name, "granary"));
@@ -151,13 +176,12 @@ internal sealed partial class GranaryServer : IAsyncDisposable
                 throw new ServerFailedException($"cannot start: {service}");
             }
 
-            if (exception is not SocketException && exception.InnerException is not AddressInUseException)
+            if (StartFailure(exception, options) is { } failure)
             {
-                throw;
+                throw new SettingsException(failure);
             }
 
-            throw new SettingsException(
-                $"cannot listen on {string.Join(", ", options.ListenClientUrls)}: {(exception.InnerException ?? exception).Message}");
+            throw;
         }
 
         server._hasStarted = true;
@@ -191,6 +215,10 @@ internal sealed partial class GranaryServer : IAsyncDisposable
             await Services.GetRequiredService<LastingCalls>().EndAll();
             await _app.StopAsync(tooLate.Token);
         }
+        catch (Exception) when (!_hasStarted || Failed.IsCompleted)
+        {
+            // Orleans cannot stop a silo cleanly that never ran or has lost its database. That must not hide the failure that caused the stop.
+        }
         finally
         {
             // Whatever a service of the program's has thrown.
@@ -214,6 +242,15 @@ internal sealed partial class GranaryServer : IAsyncDisposable
         await Task.WhenAny(_storage.Log.Failed, silo.Failed, service);
         return _storage.Log.Failure ?? await await Task.WhenAny(silo.Failed, service);
     }
+
+    private static string? StartFailure(Exception exception, ServerOptions options) => exception switch
+    {
+        SocketException or { InnerException: AddressInUseException } => $"cannot listen on {string.Join(", ", options.AllListenUrls)}: {SystemErrors.OfListener(exception)}",
+        OrleansClusterConnectivityCheckFailedException =>
+            "cannot join the cluster, because a running member does not respond at its peer URL: check the firewall, --initial-advertise-peer-urls and the peer TLS settings of all members",
+        PostgresUnusableException => $"--engine=postgres: {exception.Message}",
+        _ => null,
+    };
 
     private static bool UsesTls(ServerOptions options) => options.AllListenUrls.Any(static url => url.IsSecure);
 
@@ -248,6 +285,9 @@ internal sealed partial class GranaryServer : IAsyncDisposable
 
         [LoggerMessage(5, LogLevel.Warning, "{Url} is not secured by TLS, though there is a certificate: https:// would use it")]
         public static partial void Plain(ILogger logger, string url);
+
+        [LoggerMessage(7, LogLevel.Warning, "{Advisory}")]
+        public static partial void Advisory(ILogger logger, string advisory);
 
         [LoggerMessage(3, LogLevel.Information, "ready to serve client requests")]
         public static partial void Ready(ILogger logger);

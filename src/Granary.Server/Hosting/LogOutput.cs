@@ -11,7 +11,17 @@ internal static class LogOutput
         logging.SetMinimumLevel(level);
         logging.AddFilter("Orleans", level == LogLevel.Debug ? LogLevel.Information : LogLevel.Error);
         logging.AddFilter("Microsoft", level == LogLevel.Debug ? LogLevel.Information : LogLevel.Error);
-        logging.AddFilter("Grpc", level == LogLevel.Debug ? LogLevel.Information : LogLevel.Critical);
+
+        // It logs each client that cancels a stream, with a stack trace.
+        logging.AddFilter("Grpc", LogLevel.Critical);
+
+        // Their warnings do not apply here: server GC is off by choice, the watchdog's first check measures the machine's uptime, and HTTP/2 is served without TLS.
+        foreach (var category in (string[])["Orleans.Runtime.Silo", "Orleans.Runtime.Watchdog", "Microsoft.AspNetCore.Server.Kestrel"])
+        {
+            logging.AddFilter(category, LogLevel.Error);
+        }
+
+        logging.AddFilter("Microsoft.AspNetCore.Server.Kestrel.", level == LogLevel.Debug ? LogLevel.Information : LogLevel.Error);
         logging.AddFilter("Polly", LogLevel.Error);
 
         // Why a start failed is told once, by whoever ends the process.

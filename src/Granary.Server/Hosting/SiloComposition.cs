@@ -1,4 +1,5 @@
 using System.Net;
+using Granary.Client;
 using Granary.Grains.Hosting;
 using Granary.Grains.KeyRanges;
 using Granary.Server.Configuration;
@@ -6,6 +7,7 @@ using Granary.Server.GrainDashboard;
 using Granary.Server.Membership;
 using Orleans.Configuration;
 using Orleans.Runtime;
+using Orleans.Serialization;
 
 namespace Granary.Server.Hosting;
 
@@ -38,6 +40,10 @@ internal static class SiloComposition
         }
 
         silo.LeaveOutGrainsOfNoDashboard();
+
+        // Grains of an embedding application may let the client's exceptions reach their callers.
+        silo.Configure<ExceptionSerializationOptions>(
+            static exceptions => exceptions.SupportedNamespacePrefixes.UnionWith([typeof(GranaryException).Namespace!, typeof(Grpc.Core.RpcException).Namespace!]));
 
         // Calls last as long as their client waits: compactions and long scans take their time.
         silo.Configure<SiloMessagingOptions>(messaging =>

@@ -82,6 +82,7 @@ internal sealed partial class Storage : IDisposable
         {
             InitialRanges = RangeMap.SplitAt(options.InitialRangeSplits.Select(ByteString.CopyFromUtf8)),
             Metrics = new CommitLogMetrics(meters),
+            SlowThreshold = options.WarningApplyDuration,
         };
         if (options.Engine == Engine.Memory)
         {
@@ -110,7 +111,7 @@ internal sealed partial class Storage : IDisposable
                 // The others go on, and may have made one more base snapshot by the time that this one has the newest.
                 TellBehind(loggers.CreateLogger<Storage>(), exception.Message);
             }
-            catch (Exception exception) when (exception is PostgresUnusableException or Npgsql.PostgresException)
+            catch (Exception exception) when (exception is PostgresUnusableException)
             {
                 throw new SettingsException($"--engine=postgres: {exception.Message}");
             }
@@ -232,6 +233,7 @@ internal sealed partial class Storage : IDisposable
             var follower = new Follower(replica, loggers.CreateLogger<Follower>(), stopping.Token);
             follower.Begin();
             PostgresStart.CatchUp(database, follower, logger, cancellationToken);
+            RefuseRemovedMember(options, directory, database, logger, cancellationToken);
             return new Storage(
                 replica,
                 new SharedLog(database, options.Postgres, replica, follower, logOptions with { Room = space.Room }, loggers, stopping),
@@ -248,6 +250,18 @@ internal sealed partial class Storage : IDisposable
             database?.Dispose();
             held?.Dispose();
             throw;
+        }
+    }
+
+    /// <summary>A removed member must not rejoin merely because its supervisor restarts it.</summary>
+    private static void RefuseRemovedMember(ServerOptions options, DataDirectory directory, PostgresDatabase database, ILogger logger, CancellationToken cancellationToken)
+    {
+        if (directory.MemberId is { } id && PostgresMembers.IsRemoved(
+            database.WhenReachable(session => PostgresMembers.Read(session, database), logger, cancellationToken), id, options.Name, options.AdvertisedPeerUrls))
+        {
+            throw new SettingsException(
+                $"the member {id:x} has been permanently removed from the cluster. To rejoin, run `etcdctl member add {options.Name} " +
+                $"--peer-urls={string.Join(',', options.AdvertisedPeerUrls)}`, or start with an empty data directory instead of {directory.Path}");
         }
     }
 

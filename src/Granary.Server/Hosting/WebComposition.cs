@@ -11,6 +11,7 @@ using Granary.Server.Identity;
 using Granary.Server.Listening;
 using Granary.Server.Membership;
 using Granary.Server.Metrics;
+using Granary.Server.Tls;
 using Granary.Server.Tracing;
 using Granary.Server.WebConsole;
 using Microsoft.AspNetCore.Server.Kestrel.Transport.Sockets;
@@ -35,6 +36,7 @@ internal static class WebComposition
         }
 
         LogOutput.Configure(builder.Logging, options.LogLevel, options.LogFormat);
+        HandshakeAttempt.CaptureFailures(builder.Logging);
         builder.WebHost.UseKestrelCore().ConfigureKestrel(kestrel => Listeners.Configure(kestrel, options));
         builder.Services.Configure<SocketTransportOptions>(Listeners.Configure);
         builder.Services.AddRoutingCore();
@@ -47,14 +49,25 @@ internal static class WebComposition
         {
             // Behind the silo, and before the ports of clients.
             builder.Services.AddHostedService<Campaign>();
+            builder.Services.AddHostedService(static services => services.GetRequiredService<MemberDirectory>());
+            builder.Services.AddHostedService<PeerProbes>();
+            builder.Services.AddSingleton<PeerMetrics>();
+            builder.Services.AddSingleton<PeerTraffic>();
+            builder.Services.AddSingleton<MemberDirectory>();
             builder.Services.AddSingleton(new CorruptionCheckOptions(options.CorruptCheckTime));
         }
 
         builder.Services.AddSingleton(options);
         builder.Services.AddSingleton(_ => new RpcMetrics(EtcdServices.All, meters, options.ExtensiveMetrics));
-        builder.Services.AddSingleton<ClientTraffic>();
+        builder.Services.AddSingleton<TrafficCounter>();
         builder.Services.AddSingleton(new ConnectionBound(options.MaxConnections, ConnectionBound.MostStrangers));
-        builder.Services.AddHostedService<MemoryReturn>();
+        builder.Services.AddSingleton<SlowRequests>();
+        if (isProgram)
+        {
+            // It forces garbage collections, which an embedding application decides for itself.
+            builder.Services.AddHostedService<MemoryReturn>();
+        }
+
         if (options.EnableConsole && options.EnableGrpcGateway)
         {
             builder.Services.AddSingleton<History>();

@@ -1,6 +1,7 @@
 using Granary.Server.Configuration;
 using Granary.Server.Gateway;
 using Granary.Server.GrainDashboard;
+using Granary.Server.Listening;
 using Granary.Server.Tls;
 using Granary.Server.WebConsole;
 using Grpc.Core;
@@ -33,7 +34,7 @@ internal sealed class HttpAccess(ServerOptions options, Func<bool> isAuthOn)
         var isForeign = request.Headers[Site].ToString() switch
         {
             // Without TLS browsers say it to this machine only.
-            "" => origin.Length > 0 && !IsOf(origin, request.Host.Value),
+            "" => origin.Length > 0 && !IsOf(origin, request.Headers.Host),
             // Also behind a proxy that has changed the host.
             "same-origin" or "none" => false,
             _ => true,
@@ -44,8 +45,9 @@ internal sealed class HttpAccess(ServerOptions options, Func<bool> isAuthOn)
     /// <summary>Sets the headers for pages of other origins. True when the request has been answered: it was refused, or it only asked for them.</summary>
     public async ValueTask<bool> Answers(HttpContext context)
     {
-        var host = context.Request.Host.Host;
-        if (!context.Request.IsHttps && _hosts.Count > 0 && !_hosts.Contains(Any) && !_hosts.Contains(host))
+        // Request.Host would decode Punycode, and throw if that is malformed.
+        var host = new HostString(context.Request.Headers.Host.ToString()).Host;
+        if (context.Features.Get<ListenerFeature>() is not { IsSecure: true } && _hosts.Count > 0 && !_hosts.Contains(Any) && !_hosts.Contains(host) && !_hosts.Contains(Decoded(host)))
         {
             context.Response.StatusCode = StatusCodes.Status421MisdirectedRequest;
             await PlainText.Write(
@@ -89,6 +91,19 @@ internal sealed class HttpAccess(ServerOptions options, Func<bool> isAuthOn)
         }
 
         return false;
+    }
+
+    // The whitelist may name an international host in Unicode.
+    private static string Decoded(string host)
+    {
+        try
+        {
+            return HostString.FromUriComponent(host).Host;
+        }
+        catch (ArgumentException)
+        {
+            return host;
+        }
     }
 
     // A WebSocket of the gateway begins as a GET.

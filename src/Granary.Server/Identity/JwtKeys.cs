@@ -1,3 +1,4 @@
+using System.Globalization;
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
 using Granary.Server.Configuration;
@@ -18,6 +19,9 @@ internal sealed record JwtKeys(string Method, SecurityKey Verifying, SecurityKey
         ["ES512"] = "1.3.132.0.35",
     };
 
+    /// <summary>A warning about the strength of the key, or null.</summary>
+    public string? Weakness { get; private init; }
+
     /// <exception cref="SettingsException">A key or the method cannot be used.</exception>
     public static JwtKeys Read(JwtOptions options)
     {
@@ -36,30 +40,46 @@ internal sealed record JwtKeys(string Method, SecurityKey Verifying, SecurityKey
                 "HS256" or "HS384" or "HS512" => Secret(options),
                 Ed25519Key.Method => new JwtKeys(
                     options.SignMethod,
-                    Ed25519Key.FromPem(File.ReadAllText(Named(options.PublicKeyFile ?? options.PrivateKeyFile))),
-                    options.PrivateKeyFile is { } file ? Ed25519Key.FromPem(File.ReadAllText(file)) : null),
-                var other => throw new CryptographicException($"there is no method \"{other}\""),
+                    Ed25519Key.FromPem(ReadText(options.PublicKeyFile ?? options.PrivateKeyFile)),
+                    options.PrivateKeyFile is { } file ? Ed25519Key.FromPem(ReadText(file)) : null),
+                var other => throw new FormatException($"there is no method \"{other}\""),
             };
         }
-        catch (Exception exception) when (exception is CryptographicException or IOException or UnauthorizedAccessException or ArgumentException
-            or PlatformNotSupportedException)
+        catch (FormatException exception)
         {
-            throw new SettingsException($"--auth-token: tokens cannot be made with {options.SignMethod}: {exception.Message}");
+            throw Unusable(exception.Message);
         }
+        catch (Exception exception) when (exception is CryptographicException or ArgumentException or PlatformNotSupportedException)
+        {
+            throw Unusable($"{string.Join(" or ", new[] { options.PublicKeyFile, options.PrivateKeyFile }.OfType<string>())} is not one unencrypted PEM key of the type that this method needs");
+        }
+
+        SettingsException Unusable(string problem) => new($"--auth-token: tokens cannot be made with {options.SignMethod}: {problem}");
     }
 
     private static JwtKeys Secret(JwtOptions options)
     {
-        var key = new SymmetricSecurityKey(File.ReadAllBytes(Named(options.PrivateKeyFile)));
-        return new JwtKeys(options.SignMethod, key, key);
+        var secret = ReadFile(options.PrivateKeyFile, File.ReadAllBytes);
+        if (secret.Length == 0)
+        {
+            throw new FormatException($"{options.PrivateKeyFile} is empty");
+        }
+
+        // The library rejects a secret that is shorter than the hash. HMAC pads its key with zeros anyway, so padding it here gives the same signatures.
+        var hashBytes = int.Parse(options.SignMethod[2..], CultureInfo.InvariantCulture) / 8;
+        var key = new SymmetricSecurityKey([.. secret, .. new byte[Math.Max(0, hashBytes - secret.Length)]]);
+        return new JwtKeys(options.SignMethod, key, key)
+        {
+            Weakness = secret.Length < hashBytes ? $"the secret has {secret.Length} bytes, and {options.SignMethod} should have at least {hashBytes}: a short secret can be guessed" : null,
+        };
     }
 
     private static RSA Rsa(string? file)
     {
-        var pem = File.ReadAllText(Named(file));
+        var pem = ReadText(file);
         if (Certificate(pem) is { } certificate)
         {
-            return certificate.GetRSAPublicKey() ?? throw new CryptographicException($"{file} has no RSA key");
+            return certificate.GetRSAPublicKey() ?? throw new FormatException($"{file} has no RSA key");
         }
 
         var key = RSA.Create();
@@ -69,11 +89,11 @@ internal sealed record JwtKeys(string Method, SecurityKey Verifying, SecurityKey
 
     private static ECDsa Ecdsa(string method, string? file)
     {
-        var pem = File.ReadAllText(Named(file));
+        var pem = ReadText(file);
         var key = ECDsa.Create();
         if (Certificate(pem) is { } certificate)
         {
-            key = certificate.GetECDsaPublicKey() ?? throw new CryptographicException($"{file} has no ECDSA key");
+            key = certificate.GetECDsaPublicKey() ?? throw new FormatException($"{file} has no ECDSA key");
         }
         else
         {
@@ -83,10 +103,22 @@ internal sealed record JwtKeys(string Method, SecurityKey Verifying, SecurityKey
         // A curve that is written out in numbers has no name.
         return key.ExportParameters(includePrivateParameters: false).Curve is { IsNamed: true } curve && curve.Oid.Value == CurveOfMethod[method]
             ? key
-            : throw new CryptographicException($"the key in {file} is on another curve than {method} needs");
+            : throw new FormatException($"the key in {file} is on another curve than {method} needs");
     }
 
     private static X509Certificate2? Certificate(string pem) => pem.Contains("BEGIN CERTIFICATE", StringComparison.Ordinal) ? X509Certificate2.CreateFromPem(pem) : null;
 
-    private static string Named(string? file) => file ?? throw new CryptographicException("no key is named: pub-key=FILE, and priv-key=FILE to sign tokens");
+    private static string ReadText(string? file) => ReadFile(file, File.ReadAllText);
+
+    private static T ReadFile<T>(string? file, Func<string, T> read)
+    {
+        try
+        {
+            return read(file ?? throw new FormatException("no key is named: pub-key=FILE, and priv-key=FILE to sign tokens"));
+        }
+        catch (Exception exception) when (exception is IOException or UnauthorizedAccessException)
+        {
+            throw new FormatException($"{file} cannot be read: {SystemErrors.OfFile(exception, file!)}");
+        }
+    }
 }

@@ -13,7 +13,7 @@ namespace Granary.Server.Identity;
 /// JSON web tokens: who has the key can make and recognize them, nobody keeps them. Each names its user and the auth revision at which it
 /// was given: for keys it holds at no later one. Its time is not renewed.
 /// </summary>
-internal sealed class JwtTokens : ITokens
+internal sealed partial class JwtTokens : ITokens
 {
     private const string UserClaim = "username";
     private const string RevisionClaim = "revision";
@@ -29,9 +29,14 @@ internal sealed class JwtTokens : ITokens
     private readonly ConcurrentDictionary<string, (Caller Caller, DateTimeOffset Until)> _remembered = new(StringComparer.Ordinal);
 
     /// <exception cref="SettingsException">A key or the method cannot be used.</exception>
-    public JwtTokens(JwtOptions options, TimeProvider time)
+    public JwtTokens(JwtOptions options, TimeProvider time, ILogger? logger = null)
     {
         _keys = JwtKeys.Read(options);
+        if (_keys.Weakness is { } weakness && logger is not null)
+        {
+            LogWeakKey(logger, weakness);
+        }
+
         _timeToLive = options.TimeToLive;
         _time = time;
         _validation = new TokenValidationParameters
@@ -128,7 +133,10 @@ internal sealed class JwtTokens : ITokens
         }
         catch (Exception exception) when (exception is not SettingsException)
         {
-            throw new SettingsException($"--auth-token: tokens cannot be made with {options.SignMethod} and {options.PrivateKeyFile}: {exception.Message}");
+            throw new SettingsException($"--auth-token: tokens cannot be made with {options.SignMethod} and {options.PrivateKeyFile}: it is not a private key, it does not match pub-key, or it is an RSA key of fewer than 2048 bits");
         }
     }
+
+    [LoggerMessage(1, LogLevel.Warning, "--auth-token: {Weakness}")]
+    private static partial void LogWeakKey(ILogger logger, string weakness);
 }

@@ -124,11 +124,8 @@ internal sealed class EtcdEndpoint : IDisposable
                 ? CertificateFiles.ReadWithChain(certificate, $"{options.Prefix}cert", options.KeyFile ?? certificate, $"{options.Prefix}key")
                 : null,
             CertificateChainPolicy = ChainTrust.Policy(authorities),
-            RemoteCertificateValidationCallback = (_, _, chain, errors) =>
-                errors == SslPolicyErrors.None
-                || (errors == SslPolicyErrors.RemoteCertificateChainErrors && ChainTrust.Objection(chain!, authorities) is null)
-                ? true
-                : throw Untrusted(options, address, chain, errors),
+            RemoteCertificateValidationCallback = (_, server, chain, errors) =>
+                ChainTrust.AcceptsServer(server, chain, errors, authorities) ? true : throw Untrusted(options, address, chain, errors),
         };
     }
 

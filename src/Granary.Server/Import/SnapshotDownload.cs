@@ -1,5 +1,6 @@
 using Granary.Protos;
 using Granary.Server.Commands;
+using Granary.Storage;
 using Granary.Storage.Snapshots;
 using Grpc.Core;
 
@@ -62,7 +63,7 @@ internal sealed class SnapshotDownload(EtcdEndpoint from, string file, TimeProvi
 
     private async Task Fetch(IWorkProgress progress, CancellationToken cancellationToken)
     {
-        await using var target = new FileStream(file, new FileStreamOptions { Mode = FileMode.Create, Access = FileAccess.Write, BufferSize = 1 << 20 });
+        await using var target = PrivateFiles.Open(file, new FileStreamOptions { Mode = FileMode.Create, Access = FileAccess.Write, BufferSize = 1 << 20 });
         using var call = from.Maintenance.Snapshot(new SnapshotRequest(), cancellationToken: cancellationToken);
         Action<long>? fetched = null;
         var left = 0L;

@@ -1,6 +1,7 @@
 using System.Net;
 using System.Net.Sockets;
 using Granary.Server.Configuration;
+using Granary.Server.Http;
 using Granary.Server.Tls;
 using Microsoft.AspNetCore.Server.Kestrel.Core;
 using Microsoft.AspNetCore.Server.Kestrel.Transport.Sockets;
@@ -16,6 +17,9 @@ internal static class Listeners
     // Of a request: long tokens fit.
     private const int MaxHeaderBytes = 128 << 10;
 
+    // Repeating a header costs Kestrel time that is quadratic in this number.
+    private const int MaxHeaderCount = 500;
+
     // Of a connection. All requests in it are begun before any is served, and each byte of it may stand for 4 KiB of headers.
     private const int ReadAtOnce = 16 << 10;
 
@@ -30,6 +34,8 @@ internal static class Listeners
         // Every bound that etcd does not have would end or stall a client that etcd serves.
         kestrel.AddServerHeader = false;
         kestrel.AllowAlternateSchemes = true;
+        kestrel.RequestHeaderEncodingSelector = RequestHeaderEncodings.Select;
+        kestrel.Limits.MaxRequestHeaderCount = MaxHeaderCount;
         kestrel.Limits.MaxRequestBodySize = null;
 
         // Of a connection: below it much that is sent at once, a snapshot above all, stops for each handful of frames.
@@ -46,7 +52,7 @@ internal static class Listeners
         kestrel.Limits.Http2.KeepAlivePingDelay = AtLeastASecond(options.PingInterval);
         kestrel.Limits.Http2.KeepAlivePingTimeout = AtLeastASecond(options.PingTimeout);
 
-        var traffic = kestrel.ApplicationServices.GetRequiredService<ClientTraffic>();
+        var traffic = kestrel.ApplicationServices.GetRequiredService<TrafficCounter>();
         var clients = kestrel.ApplicationServices.GetRequiredService<ConnectionBound>();
         var onClientPort = options.ListenClientHttpUrls.Count > 0 ? ListenerPurpose.Grpc : ListenerPurpose.All;
         Listen(kestrel, options, options.ListenClientUrls, onClientPort, clients, traffic);
@@ -114,7 +120,7 @@ internal static class Listeners
         IReadOnlyList<ListenUrl> urls,
         ListenerPurpose purpose,
         ConnectionBound bound,
-        ClientTraffic? traffic)
+        TrafficCounter? traffic)
     {
         foreach (var url in urls)
         {
@@ -141,7 +147,7 @@ internal static class Listeners
                 listen.Secure(kestrel.ApplicationServices.GetRequiredService<ServerTls>(), options.Tls);
             }
 
-            listen.ServeBoth(purpose, options.RequestHeadersTimeout);
+            listen.ServeBoth(new ListenerFeature(purpose, url.IsSecure), options.RequestHeadersTimeout);
         }
     }
 }

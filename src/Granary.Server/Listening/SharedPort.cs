@@ -19,11 +19,10 @@ internal static class SharedPort
     private static ReadOnlySpan<byte> PrefaceStart => "PRI "u8;
 
     /// <param name="listen">The listener.</param>
-    /// <param name="purpose">What it serves.</param>
+    /// <param name="feature">What it serves.</param>
     /// <param name="patience">How long a new connection may say nothing.</param>
-    public static void ServeBoth(this ListenOptions listen, ListenerPurpose purpose, TimeSpan patience)
+    public static void ServeBoth(this ListenOptions listen, ListenerFeature feature, TimeSpan patience)
     {
-        var feature = new ListenerFeature(purpose);
         listen.Protocols = HttpProtocols.Http1AndHttp2;
         listen.Use(next => async connection =>
         {

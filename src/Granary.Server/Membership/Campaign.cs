@@ -1,6 +1,7 @@
 using Granary.Grains.Replication;
 using Granary.Log.Engines.Postgres;
 using Granary.Server.Configuration;
+using Granary.Server.Hosting;
 using Orleans.Runtime;
 
 namespace Granary.Server.Membership;
@@ -9,7 +10,9 @@ namespace Granary.Server.Membership;
 /// Makes this process a member of the cluster once its silo is there: it follows whoever leads, or leads. Clients' ports are opened behind it,
 /// when there is a leader and this process has all that was written before; they are closed before it gives leadership up.
 /// </summary>
-internal sealed class Campaign(PostgresDatabase database, SharedLog log, ReplicaComparison comparison, ILocalSiloDetails silo, SiloFailure failure, ServerOptions options, ILogger<Campaign> logger) : IHostedService
+internal sealed class Campaign(
+    PostgresDatabase database, SharedLog log, MemberDirectory members, ReplicaComparison comparison, ILocalSiloDetails silo, SiloFailure failure, ServerOptions options, ILogger<Campaign> logger)
+    : IHostedService
 {
     private static readonly TimeSpan LookInterval = TimeSpan.FromMilliseconds(100);
 
@@ -22,11 +25,17 @@ internal sealed class Campaign(PostgresDatabase database, SharedLog log, Replica
         var process = $"{options.Name} ({Environment.MachineName}, process {Environment.ProcessId})";
         var self = await Task.Run(
             () => database.WhenReachable(
-                connection => PostgresMembers.Join(
-                    connection, database, new PostgresMember(0, options.Name, options.AdvertisedPeerUrls, options.AdvertiseClientUrls, address, process, IsLearner: false)),
+                session =>
+                {
+                    var joined = PostgresMembers.Join(
+                        session, database, new PostgresMember(0, options.Name, options.AdvertisedPeerUrls, options.AdvertiseClientUrls, address, process, IsLearner: false));
+                    members.Refresh(session);
+                    return joined;
+                },
                 logger,
                 cancellationToken),
             cancellationToken);
+        DataDirectory.Existing(options.EffectiveDataDirectory).MarkSharedLog(self.Id);
         log.Begin(new Candidate(self.Id, address, process));
         _ = GiveUpWithSilo();
         while (!log.IsServing)

@@ -24,7 +24,7 @@ internal sealed record PeerEndpoint(IPEndPoint Listen, IPEndPoint Advertised)
         }
         catch (SocketException exception)
         {
-            throw new SettingsException($"cannot listen for peers on {Listen}: {exception.Message}. Each member needs --listen-peer-urls of its own");
+            throw new SettingsException($"cannot listen for peers on {Listen}: {SystemErrors.OfListener(exception)}. Each member needs --listen-peer-urls of its own");
         }
     }
 
@@ -49,7 +49,7 @@ internal sealed record PeerEndpoint(IPEndPoint Listen, IPEndPoint Advertised)
         }
         catch (Exception exception) when (exception is SocketException or ArgumentException)
         {
-            throw new SettingsException($"--initial-advertise-peer-urls={first}: {url.Host} has no address: {exception.Message}");
+            throw new SettingsException($"--initial-advertise-peer-urls={first}: {url.Host} does not resolve to an address: check DNS, or use an IP address");
         }
     }
 }

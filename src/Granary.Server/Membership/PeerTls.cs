@@ -6,6 +6,7 @@ using Granary.Client.Connections;
 using Granary.Log.Engines.Postgres;
 using Granary.Server.Configuration;
 using Granary.Server.Tls;
+using Microsoft.AspNetCore.Connections;
 using Orleans.Configuration;
 using Orleans.Connections.Security;
 using SiloTlsOptions = Orleans.Connections.Security.TlsOptions;
@@ -21,10 +22,12 @@ internal sealed partial class PeerTls
     private readonly PeerTlsOptions _options;
     private readonly PostgresDatabase _database;
     private readonly ILogger _logger;
+    private readonly RejectionLog _rejections;
     private readonly Lock _gate = new();
     private string _stamp = "";
     private Material _material;
     private volatile IReadOnlySet<string> _known = new HashSet<string>();
+    private volatile IReadOnlyList<PostgresMember> _members = [];
 
     /// <exception cref="SettingsException">The files cannot be used.</exception>
     public PeerTls(ServerOptions options, PostgresDatabase database, ILogger<PeerTls> logger, CancellationToken cancellationToken)
@@ -32,6 +35,7 @@ internal sealed partial class PeerTls
         _options = options.PeerTls;
         _database = database;
         _logger = logger;
+        _rejections = new RejectionLog(logger);
         if (_options.AutoTls && !_options.HasCertificate)
         {
             var made = AutoCertificate.Use(
@@ -43,114 +47,136 @@ internal sealed partial class PeerTls
         if (IsByDatabase)
         {
             database.WhenReachable(
-                connection => PostgresMembers.NoteCertificate(connection, database, options.Name, Thumbprint(_material.Server.TargetCertificate)), logger, cancellationToken);
+                session => PostgresMembers.NoteCertificate(session, database, options.Name, Thumbprint(_material.Server.TargetCertificate)), logger, cancellationToken);
         }
     }
 
-    /// <summary>Has all connections between silos secured.</summary>
-    public void Secure(IServiceCollection services)
+    /// <summary>Secures all connections between silos. The library's options are created per connection, because validation depends on the remote address.</summary>
+    public void Secure(SiloConnectionOptions silos)
     {
-        var incoming = Checked(_options.RequiresClientCertificate);
-        var outgoing = Checked(isRequired: true);
+        silos.ConfigureSiloInboundConnection(builder => PerConnection(builder, (inner, remote) => inner.UseServerTls(Inbound(remote))));
+        silos.ConfigureSiloOutboundConnection(builder => PerConnection(builder, (inner, remote) => inner.UseClientTls(Outbound(remote))));
+    }
 
-        // The library asks for a certificate, and would show it without those up to its authority's.
-        incoming.LocalCertificate = Current().Server.TargetCertificate;
-        incoming.OnAuthenticateAsServer = (_, server) =>
+    private static void PerConnection(IConnectionBuilder builder, Action<IConnectionBuilder, IPEndPoint?> secure) => builder.Use(next => connection =>
+    {
+        var inner = new ConnectionBuilder(builder.ApplicationServices);
+        secure(inner, connection.RemoteEndPoint as IPEndPoint);
+        return inner.Use(_ => next).Build()(connection);
+    });
+
+    private SiloTlsOptions Inbound(IPEndPoint? remote)
+    {
+        // The library requires a certificate in its options, but would send it without its chain.
+        var certificate = Current().Server;
+        var options = Validating(remote, isOutbound: false, certificate);
+        options.OnAuthenticateAsServer = (_, server) =>
         {
             server.ServerCertificateSelectionCallback = null;
             server.ServerCertificate = null;
-            ((SslServerAuthenticationOptions)server.SslServerAuthenticationOptions).ServerCertificateContext = Current().Server;
+            var ssl = (SslServerAuthenticationOptions)server.SslServerAuthenticationOptions;
+
+            // A resumed session has no intermediate certificates, and members connect rarely.
+            (ssl.ServerCertificateContext, ssl.AllowTlsResume) = (certificate, false);
         };
-        outgoing.LocalCertificate = Current().Client.TargetCertificate;
-        outgoing.OnAuthenticateAsClient = (connection, client) =>
-        {
-            client.TargetHost = (connection.RemoteEndPoint as IPEndPoint)?.Address.ToString() ?? "";
-            client.LocalCertificateSelectionCallback = null;
-            client.ClientCertificates = null;
-            ((SslClientAuthenticationOptions)client.SslClientAuthenticationOptions).ClientCertificateContext = Current().Client;
-        };
-        services.Configure<SiloConnectionOptions>(silos =>
-        {
-            silos.ConfigureSiloInboundConnection(connection => connection.UseServerTls(incoming));
-            silos.ConfigureSiloOutboundConnection(connection => connection.UseClientTls(outgoing));
-        });
+        return options;
     }
 
-    private SiloTlsOptions Checked(bool isRequired)
+    private SiloTlsOptions Outbound(IPEndPoint? remote)
     {
-        var mode = isRequired ? RemoteCertificateMode.RequireCertificate : RemoteCertificateMode.NoCertificate;
+        var certificate = Current().Client;
+        var options = Validating(remote, isOutbound: true, certificate);
+        options.OnAuthenticateAsClient = (_, client) =>
+        {
+            client.TargetHost = remote?.Address.ToString() ?? "";
+            client.LocalCertificateSelectionCallback = null;
+            client.ClientCertificates = null;
+            ((SslClientAuthenticationOptions)client.SslClientAuthenticationOptions).ClientCertificateContext = certificate;
+        };
+        return options;
+    }
+
+    private SiloTlsOptions Validating(IPEndPoint? remote, bool isOutbound, SslStreamCertificateContext own)
+    {
+        var mode = isOutbound || _options.RequiresClientCertificate ? RemoteCertificateMode.RequireCertificate : RemoteCertificateMode.NoCertificate;
         return new SiloTlsOptions
         {
+            LocalCertificate = own.TargetCertificate,
             RemoteCertificateMode = mode,
             ClientCertificateMode = mode,
-            RemoteCertificateValidation = IsGood,
+            RemoteCertificateValidation = (certificate, sent, errors) =>
+            {
+                var attempt = new HandshakeAttempt(remote);
+                var objection = certificate is null ? "the member sent no certificate"
+                    : IsByDatabase ? ObjectionByDatabase(certificate)
+                    : Objection(certificate, sent) ?? NameObjection(certificate, errors.HasFlag(SslPolicyErrors.RemoteCertificateNameMismatch) ? remote : null);
+                if (!attempt.Accepts(certificate, objection))
+                {
+                    _rejections.Write(attempt);
+                }
+
+                return objection is null;
+            },
         };
     }
 
     // Made by the members themselves, of whom there is no authority to vouch for.
     private bool IsByDatabase => _options.AutoTls && _options.TrustedCaFile is null;
 
-    private bool IsGood(X509Certificate2? certificate, X509Chain? shown, SslPolicyErrors errors)
-    {
-        var objection = certificate is null ? "it shows no certificate" : IsByDatabase ? ObjectionByDatabase(certificate) : Objection(certificate, shown, errors);
-        if (objection is not null)
-        {
-            Log.Refused(_logger, objection);
-        }
-
-        return objection is null;
-    }
-
     private string? ObjectionByDatabase(X509Certificate2 certificate)
     {
         var thumbprint = Thumbprint(certificate);
-        if (!_known.Contains(thumbprint))
-        {
-            try
-            {
-                using var connection = _database.Connect();
-                _known = PostgresMembers.Certificates(connection, _database);
-            }
-            catch (Exception exception) when (PostgresDatabase.IsPassing(exception))
-            {
-                return $"nobody knows whether it is a member's: {exception.GetBaseException().Message}";
-            }
-        }
-
-        return _known.Contains(thumbprint) ? null : "it is no member's";
+        return _known.Contains(thumbprint) ? null
+            : Reload(session => _known = PostgresMembers.Certificates(session, _database))
+                ?? (_known.Contains(thumbprint) ? null : "no member has registered this self-signed certificate");
     }
 
-    private string? Objection(X509Certificate2 certificate, X509Chain? shown, SslPolicyErrors errors)
+    private string? Objection(X509Certificate2 certificate, X509Chain? sent)
     {
         var material = Current();
-        using var chain = new X509Chain { ChainPolicy = ChainTrust.Policy(material.Authorities) };
-        if (shown is not null)
+        using var built = new X509Chain { ChainPolicy = ChainTrust.Policy(material.Authorities) };
+        built.ChainPolicy.ExtraStore.AddRange(sent?.ChainPolicy.ExtraStore ?? []);
+        built.Build(certificate);
+        var (chain, objection) = ChainTrust.Verify(certificate, built, material.Authorities);
+        return objection ?? material.Revoked.Objection(chain)
+            ?? (_options.AllowedCommonNames is { Count: > 0 } names && !names.Contains(DistinguishedNames.CommonName(certificate))
+                ? $"its common name is none of {string.Join(", ", names)}"
+                : null);
+    }
+
+    /// <summary>Orleans connects to IP addresses, so a certificate that does not name the address is compared with the peer URLs of the member there.</summary>
+    /// <param name="certificate">The other member's certificate.</param>
+    /// <param name="unnamed">The endpoint that was connected to, if the certificate does not name its address.</param>
+    private string? NameObjection(X509Certificate2 certificate, IPEndPoint? unnamed)
+    {
+        if (_options.AllowedHostnames is { Count: > 0 } allowed)
         {
-            // Those up to its authority's, as the other side has sent them.
-            chain.ChainPolicy.ExtraStore.AddRange(shown.ChainPolicy.ExtraStore);
+            return ClientCertificates.IsForOneOf(certificate, allowed) ? null : $"it is valid for none of {string.Join(", ", allowed)}";
         }
 
-        chain.Build(certificate);
-        if (ChainTrust.Objection(chain, material.Authorities) is { } objection)
-        {
-            return objection;
-        }
+        return unnamed is null || NamesPeerUrl() ? null
+            : Reload(session => _members = PostgresMembers.Read(session, _database))
+                ?? (NamesPeerUrl() ? null : $"it is valid neither for {unnamed.Address} nor for the host of that member's peer URL: add either to it, or set --peer-cert-allowed-hostname");
 
-        if (chain.ChainElements.FirstOrDefault(element => material.Revoked.Contains(Convert.ToHexString(element.Certificate.SerialNumberBytes.Span))) is { } revoked)
-        {
-            return $"{revoked.Certificate.SerialNumber} is revoked";
-        }
+        bool NamesPeerUrl() => ClientCertificates.IsForOneOf(
+            certificate,
+            _members.Where(member => MemberDirectory.IsAt(member, unnamed)).SelectMany(static member => member.PeerUrls)
+                .Select(static url => Uri.TryCreate(url, UriKind.Absolute, out var parsed) ? parsed.IdnHost : ""));
+    }
 
-        if (_options.AllowedCommonNames.Count > 0 && !_options.AllowedCommonNames.Contains(ClientCertificates.CommonName(certificate)))
+    /// <summary>Reads from the database; returns an objection if it is unavailable.</summary>
+    private string? Reload(Action<PostgresSession> read)
+    {
+        try
         {
-            return $"its common name is none of {string.Join(", ", _options.AllowedCommonNames)}";
+            using var session = _database.Connect();
+            read(session);
+            return null;
         }
-
-        return _options.AllowedHostnames.Count > 0
-            ? ClientCertificates.IsForOneOf(certificate, _options.AllowedHostnames) ? null
-                : $"it is for none of {string.Join(", ", _options.AllowedHostnames)}"
-            : errors.HasFlag(SslPolicyErrors.RemoteCertificateNameMismatch) ? "it is not for the address that was connected to: have it name that, or set --peer-cert-allowed-hostname"
-            : null;
+        catch (Exception exception) when (PostgresErrors.IsTransient(exception))
+        {
+            return $"the certificate cannot be checked against the database: {PostgresErrors.Describe(exception)}";
+        }
     }
 
     private Material Current()
@@ -186,13 +212,10 @@ internal sealed partial class PeerTls
     private static string Thumbprint(X509Certificate2 certificate) => certificate.GetCertHashString(HashAlgorithmName.SHA256);
 
     private sealed record Material(
-        SslStreamCertificateContext Server, SslStreamCertificateContext Client, X509Certificate2Collection? Authorities, IReadOnlySet<string> Revoked);
+        SslStreamCertificateContext Server, SslStreamCertificateContext Client, X509Certificate2Collection? Authorities, RevocationList Revoked);
 
     private static partial class Log
     {
-        [LoggerMessage(1, LogLevel.Warning, "A member's certificate is refused: {Reason}")]
-        public static partial void Refused(ILogger logger, string reason);
-
         [LoggerMessage(2, LogLevel.Error, "The certificates for peers have changed and cannot be used; those from before stay: {Reason}")]
         public static partial void CannotBeUsed(ILogger logger, string reason);
     }

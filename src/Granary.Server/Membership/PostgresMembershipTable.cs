@@ -1,8 +1,10 @@
+using System.Diagnostics;
 using System.Globalization;
 using System.Text.Json;
 using System.Text.Json.Serialization;
 using Granary.Log.Engines.Postgres;
-using Npgsql;
+using Microsoft.Extensions.Options;
+using Orleans.Configuration;
 using Orleans.Runtime;
 
 namespace Granary.Server.Membership;
@@ -11,88 +13,84 @@ namespace Granary.Server.Membership;
 /// Which silos there are, in the database of the log. Orleans' own table for PostgreSQL asks for scripts to be run by hand before the first
 /// start; this one is made with the others. A row changes only together with the version of them all, as the contract wants it.
 /// </summary>
-internal sealed partial class PostgresMembershipTable(PostgresDatabase database) : IMembershipTable
+internal sealed partial class PostgresMembershipTable : IMembershipTable
 {
-    public Task InitializeMembershipTable(bool tryInitTableVersion) => Task.CompletedTask;
+    private static readonly TimeSpan RetryTimeWhileStopping = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan TimeoutWhileStopping = TimeSpan.FromSeconds(2);
 
-    public Task DeleteMembershipTableEntries(string clusterId) => database.Run(connection => Execute(connection, null, $"DELETE FROM {database.Silos}"));
+    private readonly PostgresDatabase _database;
+    private readonly ILocalSiloDetails _silo;
+    private readonly ClusterMembershipOptions _options;
+    private readonly CancellationToken _stopping;
+    private volatile bool _hasFailedWhileStopping;
 
-    public Task CleanupDefunctSiloEntries(DateTimeOffset beforeDate) => database.Run(connection =>
+    public PostgresMembershipTable(PostgresDatabase database, ILocalSiloDetails silo, IOptions<ClusterMembershipOptions> options, IHostApplicationLifetime lifetime)
     {
-        foreach (var (entry, _) in Read(connection, null).Members.Where(row => row.Item1.Status == SiloStatus.Dead))
+        (_database, _silo, _options, _stopping) = (database, silo, options.Value, lifetime.ApplicationStopping);
+
+        // Orleans retries each status update of a stopping silo for as long as it would retry a join, and ignores the host's shutdown timeout.
+        _stopping.Register(() => _options.MaxJoinAttemptTime = RetryTimeWhileStopping);
+    }
+
+    public async Task InitializeMembershipTable(bool tryInitTableVersion)
+    {
+        // Orleans retries every other call of a joining silo, but not this one.
+        var start = Stopwatch.GetTimestamp();
+        while (true)
         {
-            Execute(connection, null, $"DELETE FROM {database.Silos} WHERE address = $1 AND alive_at < now() - $2", entry.SiloAddress.ToParsableString(), DateTimeOffset.UtcNow - beforeDate);
+            try
+            {
+                await DeadSilos.Retire(this, _silo.Name, _options.IAmAliveTablePublishTimeout * _options.NumMissedTableIAmAliveLimit);
+                return;
+            }
+            catch (Exception exception) when (PostgresErrors.IsTransient(exception) && Stopwatch.GetElapsedTime(start) < _options.MaxJoinAttemptTime)
+            {
+                await Task.Delay(_options.IAmAliveTablePublishTimeout);
+            }
         }
+    }
 
-        return 0;
-    });
+    public Task DeleteMembershipTableEntries(string clusterId) => Run(session => session.Sql($"DELETE FROM {_database.Silos}").Execute());
 
-    public Task<MembershipTableData> ReadRow(SiloAddress key) => database.Run(connection => Read(connection, key));
+    public Task CleanupDefunctSiloEntries(DateTimeOffset beforeDate) => Run(session => Read(session, null).Members
+        .Where(static row => row.Item1.Status == SiloStatus.Dead)
+        .Sum(row => session.Sql(
+            $"DELETE FROM {_database.Silos} WHERE address = $1 AND alive_at < now() - $2", row.Item1.SiloAddress.ToParsableString(), DateTimeOffset.UtcNow - beforeDate).Execute()));
 
-    public Task<MembershipTableData> ReadAll() => database.Run(connection => Read(connection, null));
+    public Task<MembershipTableData> ReadRow(SiloAddress key) => Run(session => Read(session, key));
+
+    public Task<MembershipTableData> ReadAll() => Run(session => Read(session, null));
 
     public Task<bool> InsertRow(MembershipEntry entry, TableVersion tableVersion) => Write(
         tableVersion,
-        (connection, transaction) =>
-        {
-            // Who is started again leaves a row behind in which it still lives.
-            var older = Read(connection, null, transaction).Members
-                .Where(row => row.Item1.SiloName == entry.SiloName && row.Item1.Status != SiloStatus.Dead)
-                .Select(row => row.Item1);
-            foreach (var one in older)
-            {
-                one.Status = SiloStatus.Dead;
-                Execute(
-                    connection,
-                    transaction,
-                    $"UPDATE {database.Silos} SET version = $2, entry = $3 WHERE address = $1",
-                    one.SiloAddress.ToParsableString(),
-                    (long)tableVersion.Version,
-                    Encode(one));
-            }
-
-            return Execute(
-                connection,
-                transaction,
-                $"INSERT INTO {database.Silos} (address, version, entry, alive_at) VALUES ($1, $2, $3, now()) ON CONFLICT DO NOTHING",
-                entry.SiloAddress.ToParsableString(),
-                (long)tableVersion.Version,
-                Encode(entry)) == 1;
-        });
+        $"INSERT INTO {_database.Silos} (address, version, entry, alive_at) VALUES ($1, $2, $3, now()) ON CONFLICT DO NOTHING",
+        [entry.SiloAddress.ToParsableString(), (long)tableVersion.Version, Encode(entry)]);
 
     public Task<bool> UpdateRow(MembershipEntry entry, string etag, TableVersion tableVersion) => Write(
         tableVersion,
-        (connection, transaction) => Execute(
-            connection,
-            transaction,
-            $"UPDATE {database.Silos} SET version = $2, entry = $3 WHERE address = $1 AND version = $4",
-            entry.SiloAddress.ToParsableString(),
-            (long)tableVersion.Version,
-            Encode(entry),
-            long.Parse(etag, CultureInfo.InvariantCulture)) == 1);
+        $"UPDATE {_database.Silos} SET version = $2, entry = $3, alive_at = CASE WHEN $5 THEN now() ELSE alive_at END WHERE address = $1 AND version = $4",
+        [
+            entry.SiloAddress.ToParsableString(), (long)tableVersion.Version, Encode(entry), long.Parse(etag, CultureInfo.InvariantCulture),
+            entry.SiloAddress.Equals(_silo.SiloAddress),
+        ]);
 
     public async Task UpdateIAmAlive(MembershipEntry entry)
     {
         try
         {
-            await database.Run(connection => Execute(connection, null, $"UPDATE {database.Silos} SET alive_at = now() WHERE address = $1", entry.SiloAddress.ToParsableString()));
+            await Run(session => session.Sql($"UPDATE {_database.Silos} SET alive_at = now() WHERE address = $1", entry.SiloAddress.ToParsableString()).Execute());
         }
-        catch (Exception exception) when (PostgresDatabase.IsPassing(exception))
+        catch (Exception exception) when (PostgresErrors.IsTransient(exception))
         {
-            // The next one will do. That the database is away is said by those who need it more.
+            // The next heartbeat retries, and the log's own connections report the outage.
         }
     }
 
-    private Task<bool> Write(TableVersion version, Func<NpgsqlConnection, NpgsqlTransaction, bool> write) => database.Run(connection =>
+    private Task<bool> Write(TableVersion version, string sql, object[] values) => Run(session =>
     {
-        using var transaction = connection.BeginTransaction();
-        var isNext = Execute(
-            connection,
-            transaction,
-            $"UPDATE {database.SiloTable} SET version = $1 WHERE version = $2",
-            (long)version.Version,
-            long.Parse(version.VersionEtag, CultureInfo.InvariantCulture)) == 1;
-        if (!isNext || !write(connection, transaction))
+        using var transaction = session.BeginTransaction();
+        var advance = session.Sql($"UPDATE {_database.SiloTable} SET version = $1 WHERE version = $2", (long)version.Version, long.Parse(version.VersionEtag, CultureInfo.InvariantCulture));
+        if (advance.Execute() == 0 || session.Sql(sql, values).Execute() == 0)
         {
             return false;
         }
@@ -101,46 +99,51 @@ internal sealed partial class PostgresMembershipTable(PostgresDatabase database)
         return true;
     });
 
-    // One statement, so that rows and version are of the same moment.
-    private MembershipTableData Read(NpgsqlConnection connection, SiloAddress? silo, NpgsqlTransaction? transaction = null)
+    /// <summary>Runs work. A stopping server waits briefly for the database, and not at all after one failure: the other silos will detect its exit.</summary>
+    private async Task<T> Run<T>(Func<PostgresSession, T> work)
     {
-        using var command = new NpgsqlCommand(
+        if (!_stopping.IsCancellationRequested)
+        {
+            return await _database.Run(work);
+        }
+
+        try
+        {
+            return _hasFailedWhileStopping ? throw new TimeoutException("The database is unavailable.") : await _database.Run(work).WaitAsync(TimeoutWhileStopping);
+        }
+        catch
+        {
+            _hasFailedWhileStopping = true;
+            throw;
+        }
+    }
+
+    // One statement, so that the rows and the version are consistent.
+    private MembershipTableData Read(PostgresSession session, SiloAddress? silo)
+    {
+        var select = session.Sql(
             $"""
             SELECT silo_table.version, silo.version, silo.entry, now() - silo.alive_at
-            FROM {database.SiloTable} AS silo_table LEFT JOIN {database.Silos} AS silo ON $1 IS NULL OR silo.address = $1
+            FROM {_database.SiloTable} AS silo_table LEFT JOIN {_database.Silos} AS silo ON $1 = '' OR silo.address = $1
             """,
-            connection,
-            transaction)
-        {
-            Parameters = { new() { NpgsqlDbType = NpgsqlTypes.NpgsqlDbType.Text, Value = (object?)silo?.ToParsableString() ?? DBNull.Value } },
-        };
-        using var reader = command.ExecuteReader();
+            silo?.ToParsableString() ?? "");
         var rows = new List<Tuple<MembershipEntry, string>>();
         var version = new TableVersion(0, "0");
-        while (reader.Read())
+        foreach (var row in select.Stream(static row => row))
         {
-            version = new TableVersion((int)reader.GetInt64(0), reader.GetInt64(0).ToString(CultureInfo.InvariantCulture));
-            if (!reader.IsDBNull(1))
+            var number = row.GetInt64(0);
+            version = new TableVersion((int)number, number.ToString(CultureInfo.InvariantCulture));
+            if (!row.IsDBNull(1))
             {
-                var entry = Decode(reader.GetString(2));
-                // By nobody's clock but the database's and this one's: how long ago counts, not when.
-                entry.IAmAliveTime = DateTime.UtcNow - reader.GetFieldValue<TimeSpan>(3);
-                rows.Add(Tuple.Create(entry, reader.GetInt64(1).ToString(CultureInfo.InvariantCulture)));
+                var (etag, entry) = (row.GetInt64(1).ToString(CultureInfo.InvariantCulture), Decode(row.GetString(2)));
+
+                // Only the age of the heartbeat is used, so the clocks of the members need not agree.
+                entry.IAmAliveTime = DateTime.UtcNow - row.GetFieldValue<TimeSpan>(3);
+                rows.Add(Tuple.Create(entry, etag));
             }
         }
 
         return new MembershipTableData(rows, version);
-    }
-
-    private static int Execute(NpgsqlConnection connection, NpgsqlTransaction? transaction, string sql, params object[] values)
-    {
-        using var command = new NpgsqlCommand(sql, connection, transaction);
-        foreach (var value in values)
-        {
-            command.Parameters.Add(new NpgsqlParameter { Value = value });
-        }
-
-        return command.ExecuteNonQuery();
     }
 
     private static string Encode(MembershipEntry entry) => JsonSerializer.Serialize(new Row(

@@ -67,7 +67,7 @@ internal static class EtcdNames
 
     public static double[] BoundsOf(string? unit) => unit == "s" ? DurationSeconds : [.. Doubling(1, 13)];
 
-    private static IEnumerable<double> Doubling(double first, int count) => Enumerable.Range(0, count).Select(i => Math.Round(first * (1L << i), 7));
+    public static IEnumerable<double> Doubling(double first, int count) => Enumerable.Range(0, count).Select(i => Math.Round(first * (1L << i), 7));
 }
 
 /// <param name="Name">A name of etcd's.</param>

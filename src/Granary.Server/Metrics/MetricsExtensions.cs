@@ -26,7 +26,7 @@ internal static class MetricsExtensions
     private static readonly string[] MeterNames =
     [
         KeyRangeMetrics.MeterName, CommitLogMetrics.Name, StorageMetrics.Name, HealthMetrics.MeterName, RpcMetrics.MeterName, ServerInstruments.MeterName,
-        ProcessInstruments.MeterName, "Microsoft.Orleans", "System.Runtime", "Microsoft.AspNetCore.Server.Kestrel",
+        ProcessInstruments.MeterName, PeerMetrics.MeterName, "Microsoft.Orleans", "System.Runtime", "Microsoft.AspNetCore.Server.Kestrel",
     ];
 
     /// <summary>Exports the meters of one server. Other servers in the process have factories of their own, whose meters are dropped here.</summary>

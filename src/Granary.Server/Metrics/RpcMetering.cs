@@ -28,11 +28,11 @@ internal readonly struct RpcMetering
         return new RpcMetering(metrics, method);
     }
 
-    public void End(StatusCode code)
+    public void End(StatusCode code, SlowRequests slow, HttpContext context)
     {
         if (_method is not null)
         {
-            _metrics.CountEnd(_method, code, _start);
+            slow.Check(_method, _metrics.CountEnd(_method, code, _start), code, context);
         }
     }
 }

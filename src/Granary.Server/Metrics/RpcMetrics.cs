@@ -55,7 +55,8 @@ internal sealed class RpcMetrics
         count.Increment();
     }
 
-    public void CountEnd(RpcMethodMetrics method, StatusCode code, long start)
+    /// <summary>Counts a call that has ended, and returns its duration.</summary>
+    public TimeSpan CountEnd(RpcMethodMetrics method, StatusCode code, long start)
     {
         var duration = Stopwatch.GetElapsedTime(start);
         method.CountHandled(code);
@@ -63,6 +64,7 @@ internal sealed class RpcMetrics
         _handling?.Record(
             duration.TotalSeconds,
             new("grpc_type", method.Type), new("grpc_service", method.Service), new("grpc_method", method.Method));
+        return duration;
     }
 
     private IEnumerable<Measurement<long>> Each(Func<RpcMethodMetrics, long> value) => _methods.Values.Select(method => new Measurement<long>(

@@ -1,4 +1,5 @@
 using System.Diagnostics.Metrics;
+using System.Globalization;
 using Granary.Grains.Hosting;
 using Granary.Grains.KeyRanges;
 using Granary.Grains.Watches;
@@ -18,6 +19,7 @@ internal sealed class ServerInstruments
 
     private readonly Replica _replica;
     private readonly Meter _meter;
+    private readonly HashSet<(ulong Member, AlarmType Type)> _seenAlarms = [];
 
     public ServerInstruments(
         Replica replica,
@@ -26,7 +28,7 @@ internal sealed class ServerInstruments
         ReadBarrier barrier,
         WatchStreams watches,
         CompactionWorker compaction,
-        ClientTraffic traffic,
+        TrafficCounter traffic,
         ConnectionBound connections,
         AnswerBudget answers,
         ServerOptions options,
@@ -85,6 +87,8 @@ internal sealed class ServerInstruments
             () => leadership.IsHeard && log.Shortage is null ? 1 : 0);
         Gauge("granary.alarms", "Alarms that are up.", () => _replica.State.Alarms.Count);
 
+        _meter.CreateObservableGauge("etcd_debugging_server_alarms", Alarms, description: "1 for each active alarm of each member.");
+
         // Every term begins with a leader.
         long? firstTerm = null;
         Counter("etcd_server_leader_changes_seen_total", "Terms that began while this server ran.", () => _replica.State.Term - (firstTerm ??= _replica.State.Term) + 1);
@@ -98,8 +102,20 @@ internal sealed class ServerInstruments
         One("etcd_server_version", "server_version", () => ProductVersion.Etcd);
         One("etcd_server_go_version", "server_go_version", static () => $"dotnet{Environment.Version}");
         One("etcd_cluster_version", "cluster_version", static () => ProductVersion.EtcdCluster[..ProductVersion.EtcdCluster.LastIndexOf('.')]);
-        One("etcd_server_id", "server_id", () => leadership.MemberId.ToString("x", System.Globalization.CultureInfo.InvariantCulture));
+        One("etcd_server_id", "server_id", () => leadership.MemberId.ToString("x", CultureInfo.InvariantCulture));
         One("granary.info", "version", static () => ProductVersion.Granary);
+    }
+
+    // An alarm that was disarmed reports 0, as in etcd.
+    private List<Measurement<long>> Alarms()
+    {
+        var active = _replica.State.Alarms.Select(static alarm => (alarm.MemberID, alarm.Alarm)).ToHashSet();
+        lock (_seenAlarms)
+        {
+            _seenAlarms.UnionWith(active);
+            return [.. _seenAlarms.Select(alarm => new Measurement<long>(
+                active.Contains(alarm) ? 1 : 0, new("server_id", alarm.Member.ToString("x", CultureInfo.InvariantCulture)), new("alarm_type", alarm.Type.ToString().ToUpperInvariant())))];
+        }
     }
 
     private void Gauge(string name, string description, Func<long> value) => _meter.CreateObservableGauge(name, value, description: description);

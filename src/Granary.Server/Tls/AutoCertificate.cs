@@ -2,6 +2,7 @@ using System.Net;
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
 using Granary.Server.Configuration;
+using Granary.Storage;
 
 namespace Granary.Server.Tls;
 
@@ -31,7 +32,7 @@ internal static class AutoCertificate
         }
         catch (Exception exception) when (exception is IOException or UnauthorizedAccessException or CryptographicException)
         {
-            throw new SettingsException($"--auto-tls: cannot make a certificate in {directory}: {exception.Message}");
+            throw new SettingsException($"--auto-tls: cannot make a certificate in {directory}: {(exception is CryptographicException ? "cert.pem is damaged: delete it" : SystemErrors.OfFile(exception, directory))}");
         }
 
         return options with { CertificateFile = certificateFile, KeyFile = keyFile };
@@ -65,21 +66,8 @@ internal static class AutoCertificate
         request.CertificateExtensions.Add(new X509EnhancedKeyUsageExtension([new Oid(ServerAuthentication), new Oid(ClientAuthentication)], critical: false));
         var now = DateTimeOffset.UtcNow;
         using var certificate = request.CreateSelfSigned(now.AddMinutes(-5), now.AddYears(years));
-        // The data directory is its owner's alone, and so is what is in it.
-        Directory.CreateDirectory(directory);
-        Write(keyFile, key.ExportPkcs8PrivateKeyPem());
-        Write(certificateFile, certificate.ExportCertificatePem());
-    }
-
-    private static void Write(string path, string text)
-    {
-        var options = new FileStreamOptions { Mode = FileMode.Create, Access = FileAccess.Write };
-        if (!OperatingSystem.IsWindows())
-        {
-            options.UnixCreateMode = UnixFileMode.UserRead | UnixFileMode.UserWrite;
-        }
-
-        using var writer = new StreamWriter(path, options);
-        writer.Write(text);
+        PrivateFiles.CreateDirectory(directory);
+        PrivateFiles.WriteAllText(keyFile, key.ExportPkcs8PrivateKeyPem());
+        PrivateFiles.WriteAllText(certificateFile, certificate.ExportCertificatePem());
     }
 }

@@ -1,73 +1,95 @@
 using System.Formats.Asn1;
 using System.Security.Cryptography;
+using System.Security.Cryptography.X509Certificates;
 
 namespace Granary.Server.Tls;
 
-/// <summary>Reads the serial numbers out of a certificate revocation list (RFC 5280). Whose list it is, is for who has put it there to know.</summary>
-internal static class RevocationList
+/// <summary>The certificate revocation lists (RFC 5280) of one file. As in etcd, their signatures and dates are not checked: the operator chose the file.</summary>
+internal sealed class RevocationList
 {
     private const string PemLabel = "X509 CRL";
+    private const string AuthorityKeyOid = "2.5.29.35";
 
-    /// <exception cref="CryptographicException">The file holds no such list.</exception>
-    public static IReadOnlySet<string> ReadSerialNumbers(string file)
+    private static readonly Asn1Tag ExtensionsTag = new(TagClass.ContextSpecific, 0, isConstructed: true);
+
+    private readonly ILookup<string, Entry> _bySerial;
+
+    private RevocationList(IEnumerable<Entry> entries) => _bySerial = entries.ToLookup(static entry => entry.Serial);
+
+    public static RevocationList Empty { get; } = new([]);
+
+    /// <summary>Parses one list in DER, or any number in PEM.</summary>
+    /// <exception cref="FormatException">The bytes are no such list.</exception>
+    public static RevocationList Parse(byte[] bytes)
     {
-        var bytes = File.ReadAllBytes(file);
         try
         {
-            return Lists(bytes).SelectMany(SerialNumbers).ToHashSet();
+            var lists = Pem.Blocks(bytes).Where(static block => block.Label == PemLabel).Select(static block => block.Der);
+            return new RevocationList(lists.DefaultIfEmpty(bytes).SelectMany(Entries));
         }
-        catch (AsnContentException exception)
+        catch (Exception exception) when (exception is AsnContentException or CryptographicException)
         {
-            throw new CryptographicException($"it is no certificate revocation list: {exception.Message}", exception);
+            throw new FormatException("it is not a certificate revocation list in PEM or DER");
         }
     }
 
-    // One in DER, or any number in PEM: each authority has its own.
-    private static List<byte[]> Lists(byte[] bytes)
-    {
-        var rest = System.Text.Encoding.Latin1.GetString(bytes);
-        var lists = new List<byte[]>();
-        while (PemEncoding.TryFind(rest, out var fields))
-        {
-            if (rest[fields.Label] == PemLabel)
-            {
-                lists.Add(Convert.FromBase64String(rest[fields.Base64Data]));
-            }
+    /// <summary>Returns why a chain is revoked, or null.</summary>
+    /// <param name="chain">The certificates from the leaf to the trusted CA. A root cannot revoke itself, so its own serial number is ignored.</param>
+    public string? Objection(IReadOnlyList<X509Certificate2> chain) =>
+        chain.Where((certificate, i) => i == 0 || i < chain.Count - 1 || certificate.Subject != certificate.Issuer).FirstOrDefault(Contains) is { } revoked
+            ? $"the certificate with serial number {revoked.SerialNumber} is revoked"
+            : null;
 
-            rest = rest[fields.Location.End..];
-        }
+    // A serial number is unique only within one CA. Two CAs can share a name, and then only the key identifier distinguishes them.
+    private bool Contains(X509Certificate2 certificate) => _bySerial[Convert.ToHexString(certificate.SerialNumberBytes.Span)].Any(entry =>
+        entry.Issuer == DistinguishedNames.Canonical(certificate.IssuerName.RawData)
+        && (entry.IssuerKey is null || KeyIdentifier(certificate.Extensions[AuthorityKeyOid]?.RawData) is not { } key || key == entry.IssuerKey));
 
-        return lists.Count > 0 ? lists : [bytes];
-    }
-
-    private static HashSet<string> SerialNumbers(byte[] encoded)
+    private static List<Entry> Entries(byte[] encoded)
     {
         var list = new AsnReader(encoded, AsnEncodingRules.DER).ReadSequence().ReadSequence();
-        if (list.PeekTag() == Asn1Tag.Integer)
-        {
-            // The version.
-            list.ReadInteger();
-        }
 
-        // The algorithm of the signature, the issuer, the time of this list, and where it is there that of the next one.
+        // The optional version, then the signature algorithm.
+        Skip(list, Asn1Tag.Integer);
         list.ReadSequence();
-        list.ReadSequence();
+        var issuer = DistinguishedNames.Canonical(list.ReadEncodedValue());
+
+        // The time of this update, then optionally that of the next.
         list.ReadEncodedValue();
-        if (list.HasData && (list.PeekTag().HasSameClassAndValue(Asn1Tag.UtcTime) || list.PeekTag().HasSameClassAndValue(Asn1Tag.GeneralizedTime)))
+        Skip(list, Asn1Tag.UtcTime);
+        Skip(list, Asn1Tag.GeneralizedTime);
+        var serials = new List<string>();
+        for (var revoked = Has(list, Asn1Tag.Sequence) ? list.ReadSequence() : null; revoked is { HasData: true };)
         {
-            list.ReadEncodedValue();
+            serials.Add(Convert.ToHexString(revoked.ReadSequence().ReadIntegerBytes().Span));
         }
 
-        var serialNumbers = new HashSet<string>();
-        if (list.HasData && list.PeekTag().HasSameClassAndValue(Asn1Tag.Sequence))
+        string? issuerKey = null;
+        for (var extensions = Has(list, ExtensionsTag) ? list.ReadSequence(ExtensionsTag).ReadSequence() : null; extensions is { HasData: true };)
         {
-            var entries = list.ReadSequence();
-            while (entries.HasData)
+            var extension = extensions.ReadSequence();
+            if (extension.ReadObjectIdentifier() == AuthorityKeyOid)
             {
-                serialNumbers.Add(Convert.ToHexString(entries.ReadSequence().ReadIntegerBytes().Span));
+                Skip(extension, Asn1Tag.Boolean);
+                issuerKey = KeyIdentifier(extension.ReadOctetString());
             }
         }
 
-        return serialNumbers;
+        return serials.ConvertAll(serial => new Entry(serial, issuer, issuerKey));
     }
+
+    private static string? KeyIdentifier(byte[]? extension) =>
+        extension is not null && new X509AuthorityKeyIdentifierExtension(extension).KeyIdentifier is { } identifier ? Convert.ToHexString(identifier.Span) : null;
+
+    private static bool Has(AsnReader reader, Asn1Tag tag) => reader.HasData && reader.PeekTag().HasSameClassAndValue(tag);
+
+    private static void Skip(AsnReader reader, Asn1Tag optional)
+    {
+        if (Has(reader, optional))
+        {
+            reader.ReadEncodedValue();
+        }
+    }
+
+    private sealed record Entry(string Serial, string Issuer, string? IssuerKey);
 }

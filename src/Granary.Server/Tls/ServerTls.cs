@@ -20,8 +20,10 @@ internal sealed partial class ServerTls
     private readonly TlsOptions _options;
     private readonly TimeProvider _time;
     private readonly ILogger _logger;
+    private readonly CipherSuitesPolicy? _suites;
+    private readonly IntermediateCache _intermediates = new();
     private readonly Lock _looking = new();
-    private volatile SslServerAuthenticationOptions _current;
+    private volatile Material _current;
     private string _stamp;
     private long _lookedAt;
 
@@ -31,13 +33,17 @@ internal sealed partial class ServerTls
         _options = options;
         _time = time;
         _logger = logger;
+        _suites = options.CipherSuites.Count > 0 && !OperatingSystem.IsWindows() ? new CipherSuitesPolicy(options.CipherSuites.Concat(SuitesOfTls13)) : null;
+        Rejections = new RejectionLog(logger);
         _stamp = Stamp();
-        _current = Make(CertificateFiles.Read(options));
+        _current = Read();
         _lookedAt = time.GetTimestamp();
     }
 
-    /// <summary>How the next handshake goes.</summary>
-    public SslServerAuthenticationOptions ForHandshake()
+    public RejectionLog Rejections { get; }
+
+    /// <summary>Returns the options for one handshake, which record in the attempt why a client is rejected.</summary>
+    public SslServerAuthenticationOptions ForHandshake(HandshakeAttempt attempt)
     {
         if (_time.GetElapsedTime(Interlocked.Read(ref _lookedAt)) >= LookInterval && _looking.TryEnter())
         {
@@ -51,11 +57,27 @@ internal sealed partial class ServerTls
             }
         }
 
-        return _current;
-    }
+        var (server, clients) = _current;
+        var options = new SslServerAuthenticationOptions
+        {
+            ServerCertificateContext = server,
+            EnabledSslProtocols = _options.Protocols,
+            CipherSuitesPolicy = _suites,
+            CertificateRevocationCheckMode = X509RevocationMode.NoCheck,
+            AllowRenegotiation = false,
+            ApplicationProtocols = [SslApplicationProtocol.Http2, SslApplicationProtocol.Http11],
+        };
+        if (clients is not null)
+        {
+            options.ClientCertificateRequired = true;
+            options.AllowTlsResume = !_intermediates.IsFull;
+            options.CertificateChainPolicy = clients.Policy;
+            options.RemoteCertificateValidationCallback = (_, certificate, chain, _) =>
+                attempt.Accepts(certificate as X509Certificate2, clients.Objection(certificate as X509Certificate2, chain));
+        }
 
-    /// <summary>Logs why a handshake came to no end.</summary>
-    public void TellFailure(Exception exception) => Log.HandshakeFailed(_logger, exception.GetType().Name, exception.Message);
+        return options;
+    }
 
     private void Look()
     {
@@ -69,8 +91,8 @@ internal sealed partial class ServerTls
         _stamp = stamp;
         try
         {
-            _current = Make(CertificateFiles.Read(_options));
-            Log.ReadAgain(_logger, _current.ServerCertificateContext!.TargetCertificate.NotAfter);
+            _current = Read();
+            Log.ReadAgain(_logger, _current.Server.TargetCertificate.NotAfter);
         }
         catch (SettingsException exception)
         {
@@ -80,31 +102,13 @@ internal sealed partial class ServerTls
 
     private string Stamp() => FileStamps.Of(_options.CertificateFile, _options.KeyFile, _options.TrustedCaFile, _options.ClientCrlFile);
 
-    private SslServerAuthenticationOptions Make(CertificateFiles files)
+    private Material Read()
     {
-        var options = new SslServerAuthenticationOptions
-        {
-            ServerCertificateContext = files.Server,
-            EnabledSslProtocols = _options.Protocols,
-            ClientCertificateRequired = _options.RequiresClientCertificate,
-            CertificateRevocationCheckMode = X509RevocationMode.NoCheck,
-            AllowRenegotiation = false,
-            ApplicationProtocols = [SslApplicationProtocol.Http2, SslApplicationProtocol.Http11],
-        };
-        if (_options.CipherSuites.Count > 0 && !OperatingSystem.IsWindows())
-        {
-            options.CipherSuitesPolicy = new CipherSuitesPolicy(_options.CipherSuites.Concat(SuitesOfTls13));
-        }
-
-        if (_options.RequiresClientCertificate)
-        {
-            var clients = new ClientCertificates(_options, files, _logger);
-            options.RemoteCertificateValidationCallback = (_, certificate, chain, _) => clients.MayComeIn(certificate as X509Certificate2, chain);
-            options.CertificateChainPolicy = clients.Policy;
-        }
-
-        return options;
+        var files = CertificateFiles.Read(_options);
+        return new Material(files.Server, _options.RequiresClientCertificate ? new ClientCertificates(_options, files, _intermediates) : null);
     }
+
+    private sealed record Material(SslStreamCertificateContext Server, ClientCertificates? Clients);
 
     private static partial class Log
     {
@@ -113,8 +117,5 @@ internal sealed partial class ServerTls
 
         [LoggerMessage(2, LogLevel.Error, "The certificates have changed and cannot be used; those from before stay: {Reason}")]
         public static partial void CannotBeUsed(ILogger logger, string reason);
-
-        [LoggerMessage(3, LogLevel.Warning, "A handshake failed: {Kind}: {Reason}")]
-        public static partial void HandshakeFailed(ILogger logger, string kind, string reason);
     }
 }

@@ -256,7 +256,7 @@ public sealed class PostgresFailoverTests : PostgresTest
 
     [Fact]
     [Trait(Tier.Name, Tier.Full)]
-    public async Task A_member_that_is_removed_leads_no_more_and_ends()
+    public async Task A_removed_member_exits_and_stays_out_until_it_is_added_or_emptied()
     {
         var first = await Leader();
         var second = await Follower();
@@ -267,9 +267,19 @@ public sealed class PostgresFailoverTests : PostgresTest
         Assert.Equal(second.MemberName, Assert.Single(left).Name);
         Assert.Equal(CannotWrite, await first.Ended("it was removed", Stop));
         await Leads(second);
+        Assert.Contains("permanently removed", (await first.StartExpectingRefusal(Stop)).Said, StringComparison.Ordinal);
+
+        var added = (await cluster.MemberAddAsync(new MemberAddRequest { PeerURLs = { first.PeerAddress } }, cancellationToken: Stop)).Member;
         await first.StartAgain(Stop);
-        Assert.NotEqual(removed.ID, (await cluster.MemberListAsync(new MemberListRequest(), cancellationToken: Stop)).Members.Single(member => member.Name == first.MemberName).ID);
+        Assert.Equal(added.ID, (await cluster.MemberListAsync(new MemberListRequest(), cancellationToken: Stop)).Members.Single(member => member.Name == first.MemberName).ID);
         Assert.Equal(2, await Put(first, "a", "1"));
+
+        await first.Stop(Stop);
+        await cluster.MemberRemoveAsync(new MemberRemoveRequest { ID = added.ID }, cancellationToken: Stop);
+        Assert.Contains("permanently removed", (await first.StartExpectingRefusal(Stop)).Said, StringComparison.Ordinal);
+        Directory.Delete(first.DataDirectory, recursive: true);
+        await first.StartAgain(Stop);
+        Assert.Equal(3, await Put(first, "a", "2"));
     }
 
     [Fact]

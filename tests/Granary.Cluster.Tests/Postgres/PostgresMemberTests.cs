@@ -80,6 +80,16 @@ public sealed class PostgresMemberTests : PostgresTest
             await IsRefused(EtcdErrors.NotSupportedForLearner, watch.ResponseStream.MoveNext(Stop));
         }
 
+        // etcdctl 3.5 balances between its endpoints, and retries on the other one only if it recognizes the learner's error.
+        for (var i = 0; i < 20; i++)
+        {
+            var run = await Tool.Etcdctl(first, Stop, [$"--endpoints={learner.Endpoint}", .. i % 2 == 0 ? (string[])["get", "a"] : ["del", "missing"]]);
+            Assert.True(run.ExitCode == 0, run.All);
+        }
+
+        var old = new KV.KVClient(learner.Channel).PutAsync(new PutRequest(), new Metadata { { "client-api-version", "3.5" } }, cancellationToken: Stop);
+        await IsRefused((StatusCode.Unavailable, EtcdErrors.NotSupportedForLearner.Item2), old);
+
         using var http = new HttpClient();
         using var readiness = await http.GetAsync(new Uri($"{learner.Address}/readyz"), Stop);
         Assert.Contains("[-]non_learner failed", await readiness.Content.ReadAsStringAsync(Stop), StringComparison.Ordinal);

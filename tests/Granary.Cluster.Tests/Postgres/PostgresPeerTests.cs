@@ -61,6 +61,37 @@ public sealed class PostgresPeerTests : PostgresTest
     }
 
     [Fact]
+    [Trait(Tier.Name, Tier.Native)]
+    public async Task A_certificate_may_name_only_the_host_of_the_peer_url_and_no_other()
+    {
+        var authority = new Authority(_directory, "members");
+        var first = Named("first", "localhost");
+        await first.StartAgain(Stop);
+        var second = Named("second", "elsewhere.example");
+        await second.StartAgain(Stop);
+        Assert.Equal(2, await Put(second, "a", "1"));
+
+        var third = Named("third", "localhost");
+        var starting = third.StartAgain(Stop);
+        await Eventually.Holds("the other name is rejected", () => Task.FromResult(third.Log.Contains("subject: CN=second", StringComparison.Ordinal)), Generous, Stop);
+        Assert.DoesNotContain("subject: CN=first", third.Log, StringComparison.Ordinal);
+        await second.Stop(Stop);
+        await starting;
+
+        Server Named(string name, string host)
+        {
+            var (certificate, key) = authority.Issue(name, host, hasAddress: false);
+            var port = LoopbackPorts.Take();
+            return NotStarted(
+                null,
+                [
+                    $"--listen-peer-urls=https://127.0.0.1:{port}", $"--initial-advertise-peer-urls=https://localhost:{port}", $"--peer-cert-file={certificate}",
+                    $"--peer-key-file={key}", $"--peer-trusted-ca-file={authority.CertificateFile}", "--peer-client-cert-auth",
+                ]);
+        }
+    }
+
+    [Fact]
     [Trait(Tier.Name, Tier.Full)]
     public async Task A_token_is_good_on_every_member_as_soon_as_its_client_has_it()
     {

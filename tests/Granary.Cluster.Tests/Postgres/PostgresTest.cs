@@ -75,6 +75,17 @@ public abstract class PostgresTest : IAsyncLifetime
         Generous,
         Stop);
 
+    protected async Task<long> Scalar(string sql) => (long)(await Database.Execute(sql, Stop))!;
+
+    /// <summary>From now on, the table <c>appends</c> records the value of synchronous_commit with which the first segment of the log is written.</summary>
+    protected Task RecordSynchronousCommit() => Database.Execute(
+        """
+        CREATE TABLE public.appends (setting text);
+        CREATE FUNCTION record_append() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN INSERT INTO public.appends VALUES (current_setting('synchronous_commit')); RETURN NULL; END $$;
+        CREATE TRIGGER record_append AFTER INSERT ON granary.log EXECUTE FUNCTION record_append()
+        """,
+        Stop);
+
     protected static Task<long> Put(Server server, string key, string value, TimeSpan? deadline = null) => Put(server.Channel, key, value, deadline);
 
     protected static async Task<long> Put(GrpcChannel channel, string key, string value, TimeSpan? deadline = null) =>

@@ -363,10 +363,9 @@ public sealed class PostgresTroubleTests : PostgresTest
 
     [Theory]
     [Trait(Tier.Name, Tier.Full)]
-    [InlineData("synchronous_commit = off", "Options=-c synchronous_commit=off")]
     [InlineData("the connection string cannot be used", "Nonsense=1")]
     [InlineData("does not exist", "Database=nowhere")]
-    [InlineData("no name for a schema", "", "--postgres-schema=a;b")]
+    [InlineData("--postgres-schema must be a name", "", "--postgres-schema=a\tb")]
     [InlineData("at least as 5 times", "", "--election-timeout=400")]
     public async Task What_cannot_hold_a_log_is_refused(string said, string more, params string[] flags)
     {

@@ -59,6 +59,14 @@ public sealed class WorkloadTests(SecuredStore store) : IntegrationTest, IClassF
             Stop);
     }
 
+    [Fact]
+    public async Task Granarys_own_manifest_meets_the_restricted_pod_security_level()
+    {
+        await Create("""{"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": "strict", "labels": {"pod-security.kubernetes.io/enforce": "restricted"}}}""");
+        await Kubectl("apply", "--namespace=strict", "--warnings-as-errors", "--filename", Path.Combine(Repository.Root, "silo-config", "kubernetes", "granary.yaml"));
+        await Eventually.Holds("its pods are admitted", async () => await Kubernetes.Count(Stop, "pods", "--namespace=strict") == 3, Generous, Stop);
+    }
+
     private Task<int> Count(string kind, params string[] arguments) => Kubernetes.Count(Stop, [kind, "--namespace=shop", .. arguments]);
 
     private Task Create(string objects) => Kubernetes.Create(objects, Stop);

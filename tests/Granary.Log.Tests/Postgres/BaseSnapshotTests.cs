@@ -33,7 +33,8 @@ public sealed class BaseSnapshotTests : IDisposable
         var at = await SeededBehind(StateOf(before).AppliedIndex);
         var (leftBefore, leftAt) = (StateOf(before).AppliedIndex, StateOf(at).AppliedIndex);
         Assert.True(leftBefore < leftAt);
-        await PutUntil(async () => await Scalar("SELECT min(index) FROM granary.log") >= leftAt);
+        await PutUntil(async () => await Scalar("SELECT min(index) FROM granary.snapshot") >= leftAt);
+        await Eventually.Holds("older records are gone", async () => await Scalar("SELECT min(index) FROM granary.log") > leftBefore, TimeSpan.FromSeconds(60), Stop);
 
         // Nobody writes any more.
         await server.Stop(Stop);

@@ -1,3 +1,4 @@
+using Granary.Storage;
 using Microsoft.Win32.SafeHandles;
 
 namespace Granary.Log.Engines.Embedded;
@@ -23,7 +24,14 @@ public sealed class DirectoryLock : IDisposable
         try
         {
             var path = Path.Combine(directory, FileName);
-            return new DirectoryLock(File.OpenHandle(path, FileMode.OpenOrCreate, FileAccess.ReadWrite, FileShare.None));
+            var isNew = !File.Exists(path);
+            var handle = File.OpenHandle(path, FileMode.OpenOrCreate, FileAccess.ReadWrite, FileShare.None);
+            if (isNew)
+            {
+                PrivateFiles.Restrict(path);
+            }
+
+            return new DirectoryLock(handle);
         }
         catch (IOException e) when (e.HResult is HeldOnLinux or HeldOnMac or HeldOnWindows)
         {

@@ -1,4 +1,5 @@
 using System.Runtime.InteropServices;
+using Granary.Storage;
 
 namespace Granary.Log.Engines.Embedded;
 
@@ -26,7 +27,9 @@ public sealed partial class DiskLogFiles : ILogFiles
                 $"The disk has {free} bytes free: {bytes} are needed, and {SegmentLogOptions.ReservedDiskBytes} are kept for the store.");
         }
 
-        return new DiskLogFile(File.OpenHandle(path, FileMode.CreateNew, FileAccess.ReadWrite, Anything, preallocationSize: bytes));
+        var handle = File.OpenHandle(path, FileMode.CreateNew, FileAccess.ReadWrite, Anything, preallocationSize: bytes);
+        PrivateFiles.Restrict(path);
+        return new DiskLogFile(handle);
     }
 
     public ILogFile Open(string path) => new DiskLogFile(File.OpenHandle(path, FileMode.Open, FileAccess.ReadWrite, Anything));

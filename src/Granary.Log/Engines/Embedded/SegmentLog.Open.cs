@@ -1,3 +1,4 @@
+using Granary.Storage;
 using Microsoft.Extensions.Logging;
 
 namespace Granary.Log.Engines.Embedded;
@@ -63,7 +64,7 @@ public sealed partial class SegmentLog
     {
         if (!Directory.Exists(directory))
         {
-            Directory.CreateDirectory(directory);
+            PrivateFiles.CreateDirectory(directory);
             if (Path.GetDirectoryName(directory) is { } parent)
             {
                 files.SyncDirectory(parent);

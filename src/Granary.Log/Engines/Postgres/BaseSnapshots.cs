@@ -2,7 +2,6 @@ using Granary.Protos;
 using Granary.Storage.Replicas;
 using Granary.Storage.Snapshots;
 using Microsoft.Extensions.Logging;
-using Npgsql;
 
 namespace Granary.Log.Engines.Postgres;
 
@@ -13,13 +12,14 @@ namespace Granary.Log.Engines.Postgres;
 internal sealed partial class BaseSnapshots : IDisposable
 {
     private static readonly TimeSpan CheckInterval = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan BusyInterval = TimeSpan.FromSeconds(3);
     private static readonly TimeSpan RetryInterval = TimeSpan.FromSeconds(30);
     private static readonly TimeSpan LeaderPatience = TimeSpan.FromMinutes(2);
 
     private readonly PostgresDatabase _database;
     private readonly Replica _replica;
     private readonly ISnapshotDuty _duty;
-    private readonly long _leastBytes;
+    private readonly PostgresOptions _options;
     private readonly ILogger _logger;
     private readonly CancellationTokenSource _stopping = new();
     private readonly Task _running;
@@ -27,13 +27,14 @@ internal sealed partial class BaseSnapshots : IDisposable
     // Bytes of the records behind the newest snapshot, when the database was last asked, and what had been seen of the log by then.
     private (long Bytes, long Seen)? _behind;
     private long? _dueSince;
+    private bool _hasObsoleteSegments;
 
-    public BaseSnapshots(PostgresDatabase database, Replica replica, ISnapshotDuty duty, long leastBytes, ILogger logger)
+    public BaseSnapshots(PostgresDatabase database, Replica replica, ISnapshotDuty duty, PostgresOptions options, ILogger logger)
     {
         _database = database;
         _replica = replica;
         _duty = duty;
-        _leastBytes = leastBytes;
+        _options = options;
         _logger = logger;
         _running = Task.Factory.StartNew(Run, CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default);
     }
@@ -53,9 +54,10 @@ internal sealed partial class BaseSnapshots : IDisposable
             wait = CheckInterval;
             try
             {
-                if (IsDue() && !IsLeftToOthers() && !MakeAlone())
+                var writesSnapshot = IsDue() && !IsLeftToOthers();
+                if ((writesSnapshot || _hasObsoleteSegments) && (!TryMaintain(writesSnapshot) || _hasObsoleteSegments))
                 {
-                    wait = RetryInterval;
+                    wait = BusyInterval;
                 }
             }
             catch (Exception) when (_stopping.IsCancellationRequested)
@@ -65,7 +67,7 @@ internal sealed partial class BaseSnapshots : IDisposable
             catch (Exception exception)
             {
                 wait = RetryInterval;
-                Log.Failed(_logger, exception);
+                Log.Failed(_logger, PostgresErrors.Describe(exception));
             }
         }
     }
@@ -74,11 +76,11 @@ internal sealed partial class BaseSnapshots : IDisposable
     {
         if (_behind is null)
         {
-            using var connection = _database.Connect();
-            Ask(connection);
+            using var session = _database.Connect();
+            Ask(session);
         }
 
-        var isDue = _behind!.Value.Bytes + _duty.SeenBytes - _behind.Value.Seen >= DueBytes;
+        var isDue = _behind!.Value.Bytes + _duty.SeenBytes - _behind.Value.Seen >= _options.SnapshotIntervalBytes(_replica.Store.SizeBytes);
         _dueSince = isDue ? _dueSince ?? BootClock.Instance.GetTimestamp() : null;
         return isDue;
     }
@@ -88,61 +90,52 @@ internal sealed partial class BaseSnapshots : IDisposable
         (_duty.IsFollowed && BootClock.Instance.GetElapsedTime(_dueSince!.Value) < LeaderPatience)
         || _replica.State.Alarms.Any(alarm => alarm.Alarm == AlarmType.Corrupt && alarm.MemberID == _duty.MemberId);
 
-    private long DueBytes => Math.Max(_leastBytes, _replica.Store.SizeBytes / 2);
-
-    /// <summary>Makes one if it is due still; false when another process is making one.</summary>
-    private bool MakeAlone()
+    /// <summary>Writes a snapshot if one is due, and reclaims space; returns false if another member is doing so.</summary>
+    private bool TryMaintain(bool writesSnapshot)
     {
-        using var connection = _database.Connect();
-        if (!PostgresSnapshots.TryBegin(connection, _database))
+        using var session = _database.Connect();
+        using var writer = SnapshotWriter.TryAcquire(session, _database, _duty.MemberId, _stopping.Token);
+        if (writer is null)
         {
             return false;
         }
 
-        try
+        Ask(session);
+        if (writesSnapshot && IsDue())
         {
-            Ask(connection);
-            if (IsDue())
-            {
-                Make(connection);
-                Ask(connection);
-            }
+            _hasObsoleteSegments = true;
+            Make(session, writer);
+            Ask(session);
+        }
 
-            return true;
-        }
-        finally
-        {
-            PostgresSnapshots.End(connection, _database);
-        }
+        _hasObsoleteSegments = _hasObsoleteSegments && !writer.Reclaim();
+        return true;
     }
 
-    private void Ask(NpgsqlConnection connection)
+    private void Ask(PostgresSession session)
     {
         var seen = _duty.SeenBytes;
-        _behind = (PostgresSnapshots.BytesBehind(connection, _database, _stopping.Token), seen);
+        _behind = (PostgresSnapshots.BytesBehind(session, _database, _stopping.Token), seen);
     }
 
-    private void Make(NpgsqlConnection connection)
+    private void Make(PostgresSession session, SnapshotWriter writer)
     {
         using var snapshot = _replica.Store.Snapshot();
         var state = ReplicaCopy.StateOf(snapshot);
-        if (PostgresSnapshots.Newest(connection, _database)?.Index >= state.AppliedIndex)
+        if (PostgresSnapshots.Newest(session, _database)?.Index >= state.AppliedIndex)
         {
             return;
         }
 
         long bytes = 0;
-        PostgresSnapshots.Store(
-            connection,
-            _database,
+        writer.Store(
             state.AppliedIndex,
             state.LeaderId,
             ReplicaCopy.Chunks(snapshot).Select(chunk =>
             {
                 bytes += chunk.Length;
                 return chunk;
-            }),
-            _stopping.Token);
+            }));
         Log.Made(_logger, state.AppliedIndex, bytes);
     }
 
@@ -151,7 +144,7 @@ internal sealed partial class BaseSnapshots : IDisposable
         [LoggerMessage(1, LogLevel.Information, "Made a base snapshot at record {Index}, {Bytes} bytes.")]
         public static partial void Made(ILogger logger, long index, long bytes);
 
-        [LoggerMessage(2, LogLevel.Warning, "A base snapshot could not be made, and is tried again; until then the log in the database grows.")]
-        public static partial void Failed(ILogger logger, Exception exception);
+        [LoggerMessage(2, LogLevel.Warning, "Writing a base snapshot failed and will be retried; the log in the database grows until then: {Reason}")]
+        public static partial void Failed(ILogger logger, string reason);
     }
 }

@@ -1,5 +1,4 @@
 using Microsoft.Extensions.Logging;
-using Npgsql;
 
 namespace Granary.Log.Engines.Postgres;
 
@@ -14,18 +13,17 @@ namespace Granary.Log.Engines.Postgres;
 /// <param name="follow">Told who leads and of the last record, again and again, to read on to it over the connection.</param>
 /// <param name="logger">Told of who leads.</param>
 internal sealed partial class Campaign(
-    PostgresDatabase database, PostgresOptions options, Candidate candidate, TimeProvider clock, Action<NpgsqlConnection, LeadershipRow> follow, ILogger logger)
+    PostgresDatabase database, PostgresOptions options, Candidate candidate, TimeProvider clock, Action<PostgresSession, LeadershipRow> follow, ILogger logger)
 {
     // The least that the system's waits can tell apart.
     private static readonly TimeSpan Instant = TimeSpan.FromMilliseconds(1);
 
-    private static readonly TimeSpan ComplaintInterval = TimeSpan.FromSeconds(5);
+    private readonly RetryLog _retries = new(database, logger);
 
     // The row as it was when its leader last gave a sign of life, and when that was seen here.
     private LeadershipRow? _seen;
     private long _seenAt;
     private long _toldLeaderId;
-    private long _complainedAt = long.MinValue;
 
     /// <summary>Waits, and begins a term of its own.</summary>
     /// <returns>The row of that term, and the time at which it was asked for.</returns>
@@ -33,7 +31,7 @@ internal sealed partial class Campaign(
     /// <exception cref="OperationCanceledException">It was given up.</exception>
     public (LeadershipRow Row, long SentAt) Win(CancellationToken cancellationToken)
     {
-        NpgsqlConnection? connection = null;
+        PostgresSession? session = null;
         try
         {
             while (true)
@@ -41,18 +39,18 @@ internal sealed partial class Campaign(
                 cancellationToken.ThrowIfCancellationRequested();
                 try
                 {
-                    connection ??= database.Connect();
-                    if (Look(connection) is { } won)
+                    session ??= database.Connect();
+                    if (Look(session) is { } won)
                     {
                         return won;
                     }
                 }
-                catch (Exception exception) when (PostgresDatabase.IsPassing(exception, connection))
+                catch (Exception exception) when (PostgresErrors.IsTransient(exception))
                 {
                     // While nobody looks, the leader cannot be seen to be silent.
-                    connection?.Dispose();
-                    (connection, _seen) = (null, null);
-                    Complain(exception);
+                    session?.Dispose();
+                    (session, _seen) = (null, null);
+                    _retries.Failed(exception);
                 }
 
                 cancellationToken.WaitHandle.WaitOne(Pause());
@@ -60,13 +58,13 @@ internal sealed partial class Campaign(
         }
         finally
         {
-            connection?.Dispose();
+            session?.Dispose();
         }
     }
 
-    private (LeadershipRow Row, long SentAt)? Look(NpgsqlConnection connection)
+    private (LeadershipRow Row, long SentAt)? Look(PostgresSession session)
     {
-        var row = LeadershipRow.Read(connection, database);
+        var row = LeadershipRow.Read(session, database);
         var seen = _seen;
         if (seen is null || (row.Term, row.LeaderId, row.Beats) != (seen.Term, seen.LeaderId, seen.Beats))
         {
@@ -74,7 +72,7 @@ internal sealed partial class Campaign(
             seen = row;
         }
 
-        follow(connection, row);
+        follow(session, row);
         if (_toldLeaderId != row.LeaderId && !row.IsReleased)
         {
             _toldLeaderId = row.LeaderId;
@@ -83,18 +81,9 @@ internal sealed partial class Campaign(
 
         var sentAt = clock.GetTimestamp();
         var isFree = seen.IsReleased && (seen.Successor == 0 || seen.Successor == candidate.MemberId);
-        return (isFree || clock.GetElapsedTime(_seenAt, sentAt) > Patience(row)) && seen.TakeOver(connection, database, options.LeaseTime, candidate) is { } taken
+        return (isFree || clock.GetElapsedTime(_seenAt, sentAt) > Patience(row)) && seen.TakeOver(session, database, options.LeaseTime, candidate) is { } taken
             ? (taken, sentAt)
             : null;
-    }
-
-    private void Complain(Exception exception)
-    {
-        if (_complainedAt == long.MinValue || clock.GetElapsedTime(_complainedAt) > ComplaintInterval)
-        {
-            _complainedAt = clock.GetTimestamp();
-            database.TellUnreachable(logger, exception);
-        }
     }
 
     // Until the next sign of life is due, or until there should have been one for too long.

@@ -1,6 +1,5 @@
 using Granary.Log.Commits;
 using Granary.Storage.Replicas;
-using Npgsql;
 
 namespace Granary.Log.Engines.Postgres;
 
@@ -32,7 +31,7 @@ internal sealed class Following(PostgresDatabase database, Replica replica, Foll
     public bool IsLearner => _isLearner;
 
     /// <summary>Another one leads, or nobody: what it has written is read from the table, unless it comes from the leader itself.</summary>
-    public void Look(NpgsqlConnection connection, LeadershipRow row, Candidate candidate)
+    public void Look(PostgresSession session, LeadershipRow row, Candidate candidate)
     {
         var isFirstLook = _leaderId == 0;
         var isAnother = row.LeaderId != _leaderId;
@@ -56,18 +55,18 @@ internal sealed class Following(PostgresDatabase database, Replica replica, Foll
         _beats = row.Beats;
         if (isAnother || ++_looks % LooksPerMemberCheck == 0)
         {
-            _isLearner = PostgresMembers.Self(connection, database, candidate).IsLearner;
+            _isLearner = PostgresMembers.Self(session, database, candidate).IsLearner;
         }
 
         // What comes from the leader itself may be ahead of the row, and may come while the row is looked at. What is of another leader cannot be:
         // it is looked whether the log goes on from there.
         if (row.LastToShow > follower.AppliedIndex && !IsTaking)
         {
-            PostgresStart.Read(connection, database, follower, after => Math.Max(row.LastToShow, after));
+            PostgresStart.Read(session, database, follower, after => Math.Max(row.LastToShow, after));
         }
         else if (row.LastIndex <= follower.AppliedIndex && row.LeaderId != (long)replica.State.LeaderId)
         {
-            PostgresStart.Read(connection, database, follower, _ => row.LastIndex);
+            PostgresStart.Read(session, database, follower, _ => row.LastIndex);
         }
 
         follower.Tidy();

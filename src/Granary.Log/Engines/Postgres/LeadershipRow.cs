@@ -1,5 +1,4 @@
 using Granary.Mvcc;
-using Npgsql;
 
 namespace Granary.Log.Engines.Postgres;
 
@@ -26,34 +25,28 @@ public sealed record LeadershipRow(
     /// </summary>
     public long LastToShow => Math.Min(ShownIndex, LastIndex);
 
-    internal static LeadershipRow Read(NpgsqlConnection connection, PostgresDatabase database)
-    {
-        using var command = new NpgsqlCommand($"SELECT {Columns}, {LastIndexOf(database)} FROM {database.Leadership}", connection);
-        using var reader = command.ExecuteReader();
-        return reader.Read()
-            ? new LeadershipRow(
-                reader.GetInt64(0),
-                reader.GetInt64(1),
-                reader.GetString(2),
-                (ulong)reader.GetInt64(3),
-                reader.GetString(4),
-                reader.GetInt64(5),
-                TimeSpan.FromMilliseconds(reader.GetInt64(6)),
-                reader.GetBoolean(7),
-                (ulong)reader.GetInt64(8),
-                ShownIndex: reader.GetInt64(9),
-                LastIndex: reader.GetInt64(10))
-            : throw new PostgresUnusableException("the table of leadership is empty: it has been tampered with");
-    }
+    internal static LeadershipRow Read(PostgresSession session, PostgresDatabase database) =>
+        session.Sql($"SELECT {Columns}, {LastIndexOf(database)} FROM {database.Leadership}").Rows(static row => new LeadershipRow(
+            row.GetInt64(0),
+            row.GetInt64(1),
+            row.GetString(2),
+            (ulong)row.GetInt64(3),
+            row.GetString(4),
+            row.GetInt64(5),
+            TimeSpan.FromMilliseconds(row.GetInt64(6)),
+            row.GetBoolean(7),
+            (ulong)row.GetInt64(8),
+            ShownIndex: row.GetInt64(9),
+            LastIndex: row.GetInt64(10))).SingleOrDefault() ?? throw new PostgresUnusableException("the table of leadership is empty: it has been tampered with");
 
     /// <summary>The last record of the log, in SQL.</summary>
     internal static string LastIndexOf(PostgresDatabase database) => $"(SELECT coalesce(max(index), 0) FROM {database.Log})";
 
     /// <summary>Begins the next term, if the row is still as it was seen; null if it is not.</summary>
-    internal LeadershipRow? TakeOver(NpgsqlConnection connection, PostgresDatabase database, TimeSpan leaseTime, Candidate candidate)
+    internal LeadershipRow? TakeOver(PostgresSession session, PostgresDatabase database, TimeSpan leaseTime, Candidate candidate)
     {
         var leaderId = (long)RandomId.New();
-        using var command = new NpgsqlCommand(
+        var takeOver = session.Sql(
             $"""
             WITH leader AS (
                 UPDATE {database.Leadership} SET term = term + 1, leader_id = $6, holder = $3, member_id = $5, silo = $8, successor = 0, beats = beats + 1,
@@ -62,16 +55,9 @@ public sealed record LeadershipRow(
                 RETURNING term, leader_id, member_id, silo)
             UPDATE {database.Writer} SET term = leader.term, leader_id = leader.leader_id, member_id = leader.member_id, silo = leader.silo FROM leader
             """,
-            connection)
-        {
-            Parameters =
-            {
-                new() { Value = Term }, new() { Value = Beats }, new() { Value = candidate.Holder }, new() { Value = (long)leaseTime.TotalMilliseconds },
-                new() { Value = (long)candidate.MemberId }, new() { Value = leaderId }, new() { Value = LeaderId }, new() { Value = candidate.Silo },
-            },
-        };
+            [Term, Beats, candidate.Holder, (long)leaseTime.TotalMilliseconds, (long)candidate.MemberId, leaderId, LeaderId, candidate.Silo]);
 
         // What the leader before was appending is there now, or will never be: only a statement that begins now sees it for certain.
-        return database.Kept(connection, command.CommandTimeout, command.ExecuteNonQuery) == 1 && Read(connection, database) is var row && row.LeaderId == leaderId ? row : null;
+        return takeOver.ExecuteDurably() == 1 && Read(session, database) is var row && row.LeaderId == leaderId ? row : null;
     }
 }

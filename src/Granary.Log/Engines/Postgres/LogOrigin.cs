@@ -3,7 +3,6 @@ using Granary.Storage.Replicas;
 using Granary.Storage.Snapshots;
 using Granary.Storage.Stores;
 using Microsoft.Extensions.Logging;
-using Npgsql;
 
 namespace Granary.Log.Engines.Postgres;
 
@@ -21,21 +20,17 @@ internal static partial class LogOrigin
     public static bool Is(ReplicaState? state) => state is { AppliedIndex: 0 } && !ReferenceEquals(state, ReplicaState.Initial);
 
     /// <summary>The id of what the log begins with; 0 for an empty store.</summary>
-    public static ulong Find(NpgsqlConnection connection, PostgresDatabase database)
-    {
-        using var command = new NpgsqlCommand($"SELECT origin FROM {database.Leadership}", connection);
-        return (ulong)(long)command.ExecuteScalar()!;
-    }
+    public static ulong Find(PostgresSession session, PostgresDatabase database) => (ulong)session.Sql($"SELECT origin FROM {database.Leadership}").Scalar<long>();
 
     /// <summary>Looks whether a replica that has no record yet is what the log begins with.</summary>
-    /// <param name="connection">To the database.</param>
+    /// <param name="session">To the database.</param>
     /// <param name="database">Has the tables.</param>
     /// <param name="id">The replica's; 0 of an empty one.</param>
     /// <exception cref="PostgresBehindException">The replica is empty, and the log does not begin so.</exception>
     /// <exception cref="PostgresUnusableException">The replica is not, and the log does not begin with it.</exception>
-    public static void Check(NpgsqlConnection connection, PostgresDatabase database, ulong id)
+    public static void Check(PostgresSession session, PostgresDatabase database, ulong id)
     {
-        if (Find(connection, database) is var origin && origin != id)
+        if (Find(session, database) is var origin && origin != id)
         {
             throw id == 0
                 ? new PostgresBehindException($"The log in {database.Place} begins with what was restored, and this replica has been empty before that was there.")
@@ -46,22 +41,28 @@ internal static partial class LogOrigin
     /// <summary>Has the log begin with a store, unless it did already.</summary>
     /// <exception cref="PostgresUnusableException">It has begun otherwise.</exception>
     /// <exception cref="OperationCanceledException">Nobody waits any more.</exception>
-    public static void Begin(NpgsqlConnection connection, PostgresDatabase database, IStore store, ReplicaState state, ILogger logger, CancellationToken cancellationToken)
+    public static void Begin(PostgresSession session, PostgresDatabase database, IStore store, ReplicaState state, ILogger logger, CancellationToken cancellationToken)
     {
-        if (state.LeaderId != 0 && Find(connection, database) == state.LeaderId)
+        if (state.LeaderId != 0 && Find(session, database) == state.LeaderId)
         {
             return;
         }
 
+        // The ID is stored locally before the upload, so that an interrupted process recognizes its own origin and its own lease.
+        var id = state.LeaderId != 0 ? state.LeaderId : RandomId.New();
         for (var waits = 0; ; waits++)
         {
-            ThrowIfBegun(LeadershipRow.Read(connection, database).Term > 0 || Find(connection, database) != 0);
-            if (PostgresSnapshots.TryBegin(connection, database))
+            ThrowIfBegun(LeadershipRow.Read(session, database).Term > 0 || Find(session, database) != 0);
+            ReplicaCopy.SetLeader(store, id);
+            using var writer = SnapshotWriter.TryAcquire(session, database, id, cancellationToken);
+            if (writer is not null)
             {
-                break;
+                Log.Begins(logger, database.Place, state.Revision);
+                using var snapshot = store.Snapshot();
+                ThrowIfBegun(!writer.StoreOrigin(id, ReplicaCopy.Chunks(snapshot)));
+                return;
             }
 
-            // It may be this one's own connection of before, which the database takes for alive for a while.
             if (waits % WaitsPerNote == 0)
             {
                 Log.Waits(logger, database.Place);
@@ -69,20 +70,6 @@ internal static partial class LogOrigin
 
             cancellationToken.WaitHandle.WaitOne(WaitInterval);
             cancellationToken.ThrowIfCancellationRequested();
-        }
-
-        try
-        {
-            // Known before it is sent: whoever is interrupted between the two goes on.
-            var id = state.LeaderId != 0 ? state.LeaderId : RandomId.New();
-            ReplicaCopy.SetLeader(store, id);
-            Log.Begins(logger, database.Place, state.Revision);
-            using var snapshot = store.Snapshot();
-            ThrowIfBegun(!PostgresSnapshots.StoreFirst(connection, database, id, ReplicaCopy.Chunks(snapshot), cancellationToken));
-        }
-        finally
-        {
-            PostgresSnapshots.End(connection, database);
         }
 
         void ThrowIfBegun(bool hasBegun)

@@ -11,6 +11,13 @@ namespace Granary.Log.Engines.Postgres;
 /// </summary>
 public sealed partial class PostgresLeadership : IDisposable
 {
+    /// <summary>The reason when a heartbeat finds no row to update.</summary>
+    internal const string ReplacedReason = "another process is the leader, or this member was removed";
+
+    // Shorter than a statement's timeout, so that a statement and a heartbeat that hang together are recognized.
+    private static readonly TimeSpan ResponsiveWithin = TimeSpan.FromSeconds(2);
+
+    private readonly LastTime _acknowledged = new();
     private readonly PostgresDatabase _database;
     private readonly PostgresOptions _options;
     private readonly TimeProvider _clock;
@@ -37,6 +44,7 @@ public sealed partial class PostgresLeadership : IDisposable
         LastIndex = row.LastIndex;
         _proof = new LeaderProof(options.LeaseTime, options.ProofTimeout, clock, _lost.Token);
         _proof.Extend(sentAt);
+        _acknowledged.Note();
         Log.Leads(logger, database.Place, Term, LastIndex);
         _thread = new Thread(Beat) { IsBackground = true, Name = "granary leadership", Priority = ThreadPriority.AboveNormal };
         _thread.Start();
@@ -66,6 +74,9 @@ public sealed partial class PostgresLeadership : IDisposable
     /// <summary>Whether nobody else can lead at this moment.</summary>
     public bool IsProved => _proof.Holds;
 
+    /// <summary>Whether the database has acknowledged a recent heartbeat.</summary>
+    internal bool IsDatabaseResponsive => _acknowledged.IsWithin(ResponsiveWithin + _options.HeartbeatInterval);
+
     /// <summary>Waits until nobody else leads, following the log meanwhile, and begins a term of its own.</summary>
     /// <param name="database">Has the tables.</param>
     /// <param name="options">Settings.</param>
@@ -80,7 +91,7 @@ public sealed partial class PostgresLeadership : IDisposable
         PostgresOptions options,
         Candidate candidate,
         TimeProvider clock,
-        Action<NpgsqlConnection, LeadershipRow> follow,
+        Action<PostgresSession, LeadershipRow> follow,
         ILogger logger,
         CancellationToken cancellationToken)
     {
@@ -136,20 +147,18 @@ public sealed partial class PostgresLeadership : IDisposable
         _stopping.Set();
         _thread.Join();
         _proof.End();
-        if (_lostReason is null)
+        if (_lostReason is null && IsDatabaseResponsive)
         {
             try
             {
-                using var connection = _database.Connect();
-                using var command = new NpgsqlCommand($"UPDATE {_database.Leadership} SET is_released = true, successor = $3, shown_index = greatest(shown_index, $4), beats = beats + 1 WHERE term = $1 AND leader_id = $2", connection)
-                {
-                    Parameters = { new() { Value = Term }, new() { Value = LeaderId }, new() { Value = (long)Successor }, new() { Value = Interlocked.Read(ref _shownIndex) } },
-                };
-                command.ExecuteNonQuery();
+                using var session = _database.Connect();
+                session.Sql(
+                    $"UPDATE {_database.Leadership} SET is_released = true, successor = $3, shown_index = greatest(shown_index, $4), beats = beats + 1 WHERE term = $1 AND leader_id = $2",
+                    [Term, LeaderId, (long)Successor, Interlocked.Read(ref _shownIndex)]).Execute();
             }
-            catch (Exception exception) when (PostgresDatabase.IsPassing(exception) || exception is PostgresUnusableException)
+            catch (Exception exception) when (PostgresErrors.IsTransient(exception) || exception is NpgsqlException or PostgresUnusableException)
             {
-                // Others wait for the lease time, then.
+                // The followers wait for the lease time instead.
             }
         }
 
@@ -158,66 +167,56 @@ public sealed partial class PostgresLeadership : IDisposable
         _isBeatDue.Dispose();
     }
 
+    /// <summary>Updates the row if this process is still the leader and a member, and no row otherwise.</summary>
+    internal PostgresStatement Heartbeat(PostgresSession session)
+    {
+        var sql = $"UPDATE {_database.Leadership} SET beats = beats + 1, shown_index = greatest(shown_index, $3) WHERE term = $1 AND leader_id = $2 AND {_database.HasMember(_database.Leadership)}";
+        return session.Sql(sql, [Term, LeaderId, Interlocked.Read(ref _shownIndex)]) with { IsFrequent = true };
+    }
+
     private void Beat()
     {
-        NpgsqlConnection? connection = null;
-        NpgsqlCommand? command = null;
+        PostgresSession? session = null;
+        var retries = new RetryLog(_database, _logger);
         var isCutOff = false;
         while (!_stopping.IsSet && _lostReason is null)
         {
             try
             {
-                connection ??= _database.Connect();
-                if (command is null)
-                {
-                    command = SignOfLife(connection);
-                    command.Prepare();
-                }
-
+                session ??= _database.Connect();
                 var sentAt = _clock.GetTimestamp();
                 _isBeatDue.Reset();
-                command.Parameters[2].Value = Interlocked.Read(ref _shownIndex);
-                if (_database.Kept(connection, command.CommandTimeout, command.ExecuteNonQuery) == 0)
+                if (Heartbeat(session).ExecuteDurably() == 0)
                 {
-                    Depose("another process leads");
+                    Depose(ReplacedReason);
                     break;
                 }
 
                 _proof.Extend(sentAt);
+                _acknowledged.Note();
                 if (isCutOff)
                 {
                     isCutOff = false;
                     Log.Reached(_logger, _database.Place);
                 }
             }
-            catch (Exception exception) when (PostgresDatabase.IsPassing(exception, connection))
+            catch (Exception exception) when (PostgresErrors.IsTransient(exception))
             {
-                connection?.Dispose();
-                (connection, command) = (null, null);
-                if (!isCutOff)
-                {
-                    isCutOff = true;
-                    _database.TellUnreachable(_logger, exception);
-                }
+                session?.Dispose();
+                (session, isCutOff) = (null, true);
+                retries.Failed(exception);
             }
             catch (Exception exception)
             {
-                Lose(exception.Message);
+                Lose(exception is NpgsqlException ? _database.Refusal(exception) : exception.Message);
                 break;
             }
 
             WaitHandle.WaitAny([_stopping.WaitHandle, _isBeatDue.WaitHandle], _options.HeartbeatInterval);
         }
 
-        connection?.Dispose();
+        session?.Dispose();
     }
-
-    /// <summary>Changes the row if this process still leads, and nothing else: no row is changed if it does not, or is no member any more.</summary>
-    internal NpgsqlCommand SignOfLife(NpgsqlConnection connection) =>
-        new($"UPDATE {_database.Leadership} SET beats = beats + 1, shown_index = greatest(shown_index, $3) WHERE term = $1 AND leader_id = $2 AND {_database.HasMember(_database.Leadership)}", connection)
-        {
-            Parameters = { new() { Value = Term }, new() { Value = LeaderId }, new() { Value = Interlocked.Read(ref _shownIndex) } },
-        };
 
     private static partial class Log
     {
@@ -227,7 +226,7 @@ public sealed partial class PostgresLeadership : IDisposable
         [LoggerMessage(23, LogLevel.Information, "Reaches {Place} again, and still leads.")]
         public static partial void Reached(ILogger logger, string place);
 
-        [LoggerMessage(24, LogLevel.Error, "Leads no more in term {Term}: {Reason}")]
+        [LoggerMessage(24, LogLevel.Error, "Lost leadership in term {Term}: {Reason}")]
         public static partial void Lost(ILogger logger, long term, string reason);
     }
 }

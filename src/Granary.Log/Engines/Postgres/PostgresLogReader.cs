@@ -1,5 +1,3 @@
-using Npgsql;
-
 namespace Granary.Log.Engines.Postgres;
 
 /// <summary>Reads the records of the log, in order.</summary>
@@ -9,7 +7,7 @@ public static class PostgresLogReader
     private const int TimeoutSeconds = 30;
 
     /// <summary>Hands over the records behind one, up to another.</summary>
-    /// <param name="connection">To the database.</param>
+    /// <param name="session">To the database.</param>
     /// <param name="database">Has the tables.</param>
     /// <param name="after">The last record that is known already; 0 for none.</param>
     /// <param name="leaderId">The leader that wrote it.</param>
@@ -17,7 +15,7 @@ public static class PostgresLogReader
     /// <param name="replay">Gets them.</param>
     /// <exception cref="PostgresBehindException">The next one is not kept any more.</exception>
     /// <exception cref="PostgresUnusableException">Some are missing, or the one that is known is another one here.</exception>
-    public static void Replay(NpgsqlConnection connection, PostgresDatabase database, long after, ulong leaderId, long through, ReplayRecord replay)
+    public static void Replay(PostgresSession session, PostgresDatabase database, long after, ulong leaderId, long through, ReplayRecord replay)
     {
         if (through < after)
         {
@@ -28,20 +26,14 @@ public static class PostgresLogReader
 
         if (after == 0)
         {
-            LogOrigin.Check(connection, database, leaderId);
+            LogOrigin.Check(session, database, leaderId);
         }
 
-        // Of the one that is known only by whom it is.
-        using var command = new NpgsqlCommand(
-            $"SELECT index, leader_id, CASE WHEN index > $1 THEN record END FROM {database.Log} WHERE index >= $1 AND index <= $2 ORDER BY index", connection)
-        {
-            CommandTimeout = TimeoutSeconds,
-            Parameters = { new() { Value = after }, new() { Value = through } },
-        };
-        using var reader = command.ExecuteReader(System.Data.CommandBehavior.SequentialAccess);
+        // Of the known record, only the leader ID is needed.
+        var select = session.Sql($"SELECT index, leader_id, CASE WHEN index > $1 THEN record END FROM {database.Log} WHERE index >= $1 AND index <= $2 ORDER BY index", after, through);
         var next = after + 1;
         var isKnown = after == 0;
-        while (reader.Read())
+        foreach (var reader in (select with { TimeoutSeconds = TimeoutSeconds }).Stream(static row => row))
         {
             var index = reader.GetInt64(0);
             if (index == after)
@@ -61,13 +53,12 @@ public static class PostgresLogReader
             next++;
         }
 
-        reader.Close();
         if (next == through + 1 && isKnown)
         {
             return;
         }
 
-        throw PostgresSnapshots.Newest(connection, database) is { } snapshot && snapshot.Index >= next - 1
+        throw PostgresSnapshots.Newest(session, database) is { } snapshot && snapshot.Index >= next - 1
             ? new PostgresBehindException(next - 1, snapshot.Index)
             : new PostgresUnusableException($"the log in {database.Place} has no record {(isKnown ? next : after)}: the table has been tampered with");
     }

@@ -20,21 +20,18 @@ public static class PostgresMembers
 {
     private const string Columns = "id, name, peer_urls, client_urls, silo, process, is_learner";
 
-    /// <summary>All members, in the order of their ids.</summary>
-    public static IReadOnlyList<PostgresMember> Read(NpgsqlConnection connection, PostgresDatabase database)
-    {
-        using var command = new NpgsqlCommand($"SELECT {Columns} FROM {database.Members} ORDER BY id", connection);
-        return Read(command);
-    }
+    /// <summary>Returns all members, ordered by ID.</summary>
+    public static IReadOnlyList<PostgresMember> Read(PostgresSession session, PostgresDatabase database) =>
+        session.Sql($"SELECT {Columns} FROM {database.Members} ORDER BY id").Rows(Member);
 
     /// <summary>
-    /// A process starts under a name: it is the member of that name from now on, and whoever was it before is so no more. Under a new name it is
-    /// the member that was added with one of its peer URLs, or one more.
+    /// Makes a starting process the member with its name, which ends any other process of that name. Under a new name, the process becomes the member
+    /// that was added with one of its peer URLs, or else a new member.
     /// </summary>
-    /// <returns>The member, with the id that it had, or a new one.</returns>
-    public static PostgresMember Join(NpgsqlConnection connection, PostgresDatabase database, PostgresMember member)
+    /// <returns>The member, with its existing ID or a new one.</returns>
+    public static PostgresMember Join(PostgresSession session, PostgresDatabase database, PostgresMember member)
     {
-        using var command = new NpgsqlCommand(
+        var join = session.Sql(
             $"""
             WITH known AS (
                 UPDATE {database.Members} SET name = $2, peer_urls = $3, client_urls = $4, silo = $5, process = $6
@@ -46,121 +43,93 @@ public static class PostgresMembers
                 RETURNING {Columns})
             SELECT * FROM known UNION ALL SELECT * FROM made
             """,
-            connection)
-        {
-            Parameters =
-            {
-                new() { Value = (long)RandomId.New() }, new() { Value = member.Name }, new() { Value = member.PeerUrls.ToArray() },
-                new() { Value = member.ClientUrls.ToArray() }, new() { Value = member.Silo }, new() { Value = member.Process },
-            },
-        };
-        return database.Kept(connection, command.CommandTimeout, () => Read(command)).Single();
+            [(long)RandomId.New(), member.Name, member.PeerUrls.ToArray(), member.ClientUrls.ToArray(), member.Silo, member.Process]);
+        return session.Durably(join.TimeoutSeconds, () => join.Rows(Member)).Single();
     }
 
-    /// <summary>Adds a member that is yet to be started.</summary>
-    /// <param name="connection">To the database.</param>
-    /// <param name="database">Has the tables.</param>
-    /// <param name="urls">By which others reach it.</param>
-    /// <param name="maxLearners">How many learners there may be if it is one; null if it is none.</param>
-    /// <returns>The member.</returns>
-    /// <exception cref="EtcdException">Another one has one of its URLs, or there are as many learners already.</exception>
-    public static PostgresMember Add(NpgsqlConnection connection, PostgresDatabase database, IReadOnlyList<string> urls, int? maxLearners) =>
-        Change(connection, database, members =>
+    /// <summary>Whether a member was removed and has not been added again.</summary>
+    /// <param name="members">The current members.</param>
+    /// <param name="id">The ID that the member last had.</param>
+    /// <param name="name">Its name.</param>
+    /// <param name="peerUrls">Its peer URLs.</param>
+    public static bool IsRemoved(IReadOnlyList<PostgresMember> members, ulong id, string name, IReadOnlyList<string> peerUrls) =>
+        !members.Any(member => member.Id == id || ((member.Name.Length == 0 || member.Name == name) && member.PeerUrls.Intersect(peerUrls).Any()));
+
+    /// <summary>Adds a member that has not started yet.</summary>
+    /// <param name="session">The session.</param>
+    /// <param name="database">The database.</param>
+    /// <param name="urls">The member's peer URLs.</param>
+    /// <param name="maxLearners">The limit on learners if the member is one; otherwise null.</param>
+    /// <exception cref="EtcdException">Another member has one of the URLs, or the limit on learners is reached.</exception>
+    public static PostgresMember Add(PostgresSession session, PostgresDatabase database, IReadOnlyList<string> urls, int? maxLearners) =>
+        Change(session, database, members =>
         {
             EtcdException.ThrowIf(AreTaken(members, 0, urls) ? EtcdError.PeerUrlExists : null);
             EtcdException.ThrowIf(members.Count(static member => member.IsLearner) >= maxLearners ? EtcdError.TooManyLearners : null);
-            return new NpgsqlCommand($"INSERT INTO {database.Members} ({Columns}) VALUES ($1, '', $2, ARRAY[]::text[], '', '', $3) RETURNING {Columns}", connection)
-            {
-                Parameters = { new() { Value = (long)RandomId.New() }, new() { Value = urls.ToArray() }, new() { Value = maxLearners is not null } },
-            };
+            return session.Sql(
+                $"INSERT INTO {database.Members} ({Columns}) VALUES ($1, '', $2, ARRAY[]::text[], '', '', $3) RETURNING {Columns}",
+                [(long)RandomId.New(), urls.ToArray(), maxLearners is not null]);
         });
 
-    /// <summary>Notes by which URLs others reach a member.</summary>
-    /// <exception cref="EtcdException">There is none of that id, or another one has one of the URLs.</exception>
-    public static PostgresMember SetPeerUrls(NpgsqlConnection connection, PostgresDatabase database, ulong id, IReadOnlyList<string> urls) =>
-        Change(connection, database, members =>
+    /// <summary>Sets a member's peer URLs.</summary>
+    /// <exception cref="EtcdException">There is no such member, or another member has one of the URLs.</exception>
+    public static PostgresMember SetPeerUrls(PostgresSession session, PostgresDatabase database, ulong id, IReadOnlyList<string> urls) =>
+        Change(session, database, members =>
         {
             Find(members, id);
             EtcdException.ThrowIf(AreTaken(members, id, urls) ? EtcdError.PeerUrlExists : null);
-            return new NpgsqlCommand($"UPDATE {database.Members} SET peer_urls = $2 WHERE id = $1 RETURNING {Columns}", connection)
-            {
-                Parameters = { new() { Value = (long)id }, new() { Value = urls.ToArray() } },
-            };
+            return session.Sql($"UPDATE {database.Members} SET peer_urls = $2 WHERE id = $1 RETURNING {Columns}", [(long)id, urls.ToArray()]);
         });
 
-    /// <summary>Lets a learner lead as any other member.</summary>
+    /// <summary>Allows a learner to become the leader.</summary>
     /// <exception cref="EtcdException">There is no such learner.</exception>
-    public static PostgresMember Promote(NpgsqlConnection connection, PostgresDatabase database, ulong id) =>
-        Change(connection, database, members =>
+    public static PostgresMember Promote(PostgresSession session, PostgresDatabase database, ulong id) =>
+        Change(session, database, members =>
         {
             EtcdException.ThrowIf(Find(members, id).IsLearner ? null : EtcdError.MemberNotLearner);
-            return new NpgsqlCommand($"UPDATE {database.Members} SET is_learner = false WHERE id = $1 RETURNING {Columns}", connection) { Parameters = { new() { Value = (long)id } } };
+            return session.Sql($"UPDATE {database.Members} SET is_learner = false WHERE id = $1 RETURNING {Columns}", (long)id);
         });
 
-    /// <summary>Removes a member, which appends nothing from then on.</summary>
-    /// <exception cref="EtcdException">There is none of that id, or nobody who has been started and may lead would be left.</exception>
-    public static PostgresMember Remove(NpgsqlConnection connection, PostgresDatabase database, ulong id) =>
-        Change(connection, database, members =>
+    /// <summary>Removes a member, which cannot append afterwards.</summary>
+    /// <exception cref="EtcdException">There is no such member, or no started member that can become the leader would remain.</exception>
+    public static PostgresMember Remove(PostgresSession session, PostgresDatabase database, ulong id) =>
+        Change(session, database, members =>
         {
             Find(members, id);
             EtcdException.ThrowIf(members.Any(member => member.Id != id && member is { IsLearner: false, Name: not "" }) ? null : EtcdError.NotEnoughStartedMembers);
-            return new NpgsqlCommand($"DELETE FROM {database.Members} WHERE id = $1 RETURNING {Columns}", connection) { Parameters = { new() { Value = (long)id } } };
+            return session.Sql($"DELETE FROM {database.Members} WHERE id = $1 RETURNING {Columns}", (long)id);
         });
 
-    /// <summary>Has the others know a member by the certificate that it has made itself.</summary>
-    /// <param name="connection">To the database.</param>
-    /// <param name="database">Has the tables.</param>
-    /// <param name="name">Of the member.</param>
-    /// <param name="sha256">The certificate's hash, in hexadecimal.</param>
-    public static int NoteCertificate(NpgsqlConnection connection, PostgresDatabase database, string name, string sha256)
-    {
-        using var command = new NpgsqlCommand(
-            $"INSERT INTO {database.MemberCertificates} (name, sha256) VALUES ($1, $2) ON CONFLICT (name) DO UPDATE SET sha256 = $2", connection)
-        {
-            Parameters = { new() { Value = name }, new() { Value = sha256 } },
-        };
-        return command.ExecuteNonQuery();
-    }
+    /// <summary>Publishes the hexadecimal SHA-256 hash of a member's self-signed certificate.</summary>
+    public static int NoteCertificate(PostgresSession session, PostgresDatabase database, string name, string sha256) =>
+        session.Sql($"INSERT INTO {database.MemberCertificates} (name, sha256) VALUES ($1, $2) ON CONFLICT (name) DO UPDATE SET sha256 = $2", name, sha256).Execute();
 
-    /// <summary>The hashes of the certificates that members have made themselves.</summary>
-    public static IReadOnlySet<string> Certificates(NpgsqlConnection connection, PostgresDatabase database)
-    {
-        using var command = new NpgsqlCommand($"SELECT sha256 FROM {database.MemberCertificates}", connection);
-        using var reader = command.ExecuteReader();
-        var found = new HashSet<string>();
-        while (reader.Read())
-        {
-            found.Add(reader.GetString(0));
-        }
+    /// <summary>Returns the hashes of the members' self-signed certificates.</summary>
+    public static IReadOnlySet<string> Certificates(PostgresSession session, PostgresDatabase database) =>
+        session.Sql($"SELECT sha256 FROM {database.MemberCertificates}").Rows(static row => row.GetString(0)).ToHashSet();
 
-        return found;
-    }
-
-    /// <summary>The member that a process is.</summary>
-    /// <exception cref="PostgresUnusableException">It is none any more.</exception>
-    internal static PostgresMember Self(NpgsqlConnection connection, PostgresDatabase database, Candidate candidate)
+    /// <summary>Returns the member that this process is.</summary>
+    /// <exception cref="PostgresUnusableException">It was removed or replaced.</exception>
+    internal static PostgresMember Self(PostgresSession session, PostgresDatabase database, Candidate candidate)
     {
-        using var command = new NpgsqlCommand($"SELECT {Columns} FROM {database.Members} WHERE id = $1", connection) { Parameters = { new() { Value = (long)candidate.MemberId } } };
-        var self = Read(command) is [var one] ? one : throw new PostgresUnusableException("this member has been removed from the cluster: it joins anew when it is started again");
+        var self = session.Sql($"SELECT {Columns} FROM {database.Members} WHERE id = $1", (long)candidate.MemberId).Rows(Member).SingleOrDefault()
+            ?? throw new PostgresUnusableException("this member has been removed from the cluster");
         return self.Silo == candidate.Silo
             ? self
             : throw new PostgresUnusableException($"another process has been started under the same name: {self.Process}. Each needs a --name of its own");
     }
 
-    /// <summary>Changes one row, by what is there, while nobody else changes any.</summary>
-    private static PostgresMember Change(NpgsqlConnection connection, PostgresDatabase database, Func<IReadOnlyList<PostgresMember>, NpgsqlCommand> decide)
+    /// <summary>Changes one row based on the current members, with the table locked against other changes.</summary>
+    private static PostgresMember Change(PostgresSession session, PostgresDatabase database, Func<IReadOnlyList<PostgresMember>, PostgresStatement> evaluate)
     {
-        using var transaction = connection.BeginTransaction();
-        using var alone = new NpgsqlCommand($"LOCK TABLE {database.Members} IN SHARE ROW EXCLUSIVE MODE", connection);
-        alone.ExecuteNonQuery();
-        using var command = decide(Read(connection, database));
-        var changed = Read(command).Single();
-        database.Kept(connection, command.CommandTimeout, () =>
+        using var transaction = session.BeginTransaction();
+        session.Sql($"LOCK TABLE {database.Members} IN SHARE ROW EXCLUSIVE MODE").Execute();
+        var changed = evaluate(Read(session, database)).Rows(Member).Single();
+        return session.Durably(PostgresDatabase.CommandTimeoutSeconds, () =>
         {
             transaction.Commit();
-            return true;
+            return changed;
         });
-        return changed;
     }
 
     private static PostgresMember Find(IReadOnlyList<PostgresMember> members, ulong id) =>
@@ -169,22 +138,6 @@ public static class PostgresMembers
     private static bool AreTaken(IReadOnlyList<PostgresMember> members, ulong id, IReadOnlyList<string> urls) =>
         members.Where(member => member.Id != id).SelectMany(static member => member.PeerUrls).Intersect(urls).Any();
 
-    private static List<PostgresMember> Read(NpgsqlCommand command)
-    {
-        using var reader = command.ExecuteReader();
-        var members = new List<PostgresMember>();
-        while (reader.Read())
-        {
-            members.Add(new PostgresMember(
-                (ulong)reader.GetInt64(0),
-                reader.GetString(1),
-                reader.GetFieldValue<string[]>(2),
-                reader.GetFieldValue<string[]>(3),
-                reader.GetString(4),
-                reader.GetString(5),
-                reader.GetBoolean(6)));
-        }
-
-        return members;
-    }
+    private static PostgresMember Member(NpgsqlDataReader row) => new(
+        (ulong)row.GetInt64(0), row.GetString(1), row.GetFieldValue<string[]>(2), row.GetFieldValue<string[]>(3), row.GetString(4), row.GetString(5), row.GetBoolean(6));
 }

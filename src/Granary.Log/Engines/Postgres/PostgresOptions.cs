@@ -18,9 +18,12 @@ public sealed record PostgresOptions
     /// <summary>How long whoever asks for proof of leadership waits for it.</summary>
     public TimeSpan ProofTimeout { get; init; } = TimeSpan.FromSeconds(7);
 
-    /// <summary>After so many bytes of records, or half as many as the replica has if that is more, a base snapshot is made, and older records go.</summary>
+    /// <summary>The minimum size of the records between two base snapshots.</summary>
     public long SnapshotBytes { get; init; } = 64 << 20;
 
-    /// <summary>Whether a database is taken that may lose what it has acknowledged.</summary>
-    public bool AllowsLoss { get; init; }
+    /// <summary>The size of the records after which the next base snapshot of a store is due.</summary>
+    public long SnapshotIntervalBytes(long storeBytes) => Math.Max(SnapshotBytes, storeBytes / 2);
+
+    /// <summary>The durability settings of the database that the operator allows to be off.</summary>
+    public DurabilityChecks WaivedChecks { get; init; }
 }

@@ -1,7 +1,5 @@
 using System.Buffers;
 using Microsoft.Extensions.Logging;
-using Npgsql;
-using NpgsqlTypes;
 
 namespace Granary.Log.Engines.Postgres;
 
@@ -9,7 +7,7 @@ namespace Granary.Log.Engines.Postgres;
 /// The log as a table. A group is one statement, which holds only in the term of this leader and directly behind the last record: whoever leads
 /// no more appends nothing, whatever they believe. A group whose fate is unknown is looked up before anything else is done.
 /// </summary>
-public sealed partial class PostgresRecordLog : IRecordLog
+public sealed class PostgresRecordLog : IRecordLog
 {
     // What one value can have is a gigabyte, and its text in an error twice as much.
     private const int MostRecordBytes = 256 << 20;
@@ -22,24 +20,26 @@ public sealed partial class PostgresRecordLog : IRecordLog
 
     private readonly PostgresDatabase _database;
     private readonly PostgresLeadership _leadership;
-    private readonly ILogger _logger;
+    private readonly RetryLog _retries;
+    private readonly AppendStatement _append;
     private readonly ArrayBufferWriter<byte> _record = new();
     private readonly List<byte[]> _staged = [];
 
     // Behind those that are shown here: nobody else may show them either.
     private readonly List<byte[]> _durable = [];
     private readonly CancellationTokenSource _givenUp = new();
-    private NpgsqlConnection? _connection;
-    private NpgsqlCommand? _append;
+    private PostgresSession? _session;
     private long _lastIndex;
     private long _appendedBytes;
 
     /// <param name="database">Has the tables.</param>
     /// <param name="leadership">Of this process, all of whose records before have been read.</param>
+    /// <param name="segmentBytes">The size after which a segment of the log table is full.</param>
     /// <param name="logger">Told of what has to be tried again.</param>
-    public PostgresRecordLog(PostgresDatabase database, PostgresLeadership leadership, ILogger logger)
+    public PostgresRecordLog(PostgresDatabase database, PostgresLeadership leadership, Func<long> segmentBytes, ILogger logger)
     {
-        _logger = logger;
+        _retries = new RetryLog(database, logger);
+        _append = new AppendStatement(database, segmentBytes);
         _database = database;
         _leadership = leadership;
         _lastIndex = leadership.LastIndex;
@@ -83,7 +83,8 @@ public sealed partial class PostgresRecordLog : IRecordLog
 
         var isUnknown = false;
         var bytes = _staged.Sum(static record => (long)record.Length);
-        var timeout = PostgresDatabase.CommandTimeoutSeconds + (int)(bytes / BytesPerSecond);
+        var firstTimeout = PostgresDatabase.CommandTimeoutSeconds + (int)(bytes / BytesPerSecond);
+        var timeout = firstTimeout;
         while (true)
         {
             ThrowIfOver();
@@ -91,6 +92,7 @@ public sealed partial class PostgresRecordLog : IRecordLog
             {
                 if (TryAppend(isUnknown, timeout))
                 {
+                    _append.Appended(bytes);
                     _durable.AddRange(_staged);
                     _lastIndex += _staged.Count;
                     Interlocked.Add(ref _appendedBytes, bytes);
@@ -98,17 +100,15 @@ public sealed partial class PostgresRecordLog : IRecordLog
                     return;
                 }
             }
-            catch (Exception exception) when (PostgresDatabase.IsPassing(exception, _connection))
+            catch (Exception exception) when (PostgresErrors.IsTransient(exception))
             {
                 // It may have been appended or not, and a backend that nobody speaks to any more may still append it.
-                if (!isUnknown)
-                {
-                    Log.Retries(_logger, _staged.Count, exception.GetBaseException().Message);
-                }
-
+                _retries.Failed(exception);
                 Disconnect();
                 isUnknown = true;
-                timeout = Math.Min(timeout * 2, LongestTimeoutSeconds);
+
+                // A database that acknowledges heartbeats is slow and gets more time. Waiting longer for any other would delay the switch to a new primary.
+                timeout = _leadership.IsDatabaseResponsive ? Math.Min(timeout * 2, LongestTimeoutSeconds) : firstTimeout;
                 Task.Delay(RetryInterval, _leadership.Lost).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing).GetAwaiter().GetResult();
             }
             catch (Exception exception) when (exception is not LogFailedException)
@@ -151,47 +151,42 @@ public sealed partial class PostgresRecordLog : IRecordLog
     /// <returns>False to try once more.</returns>
     private bool TryAppend(bool isUnknown, int timeoutSeconds)
     {
-        _connection ??= _database.Connect();
-        if (isUnknown && IsAppended(_connection))
+        _session ??= _database.Connect();
+        if (isUnknown && IsAppended(_session))
         {
-            Vouch(_connection, timeoutSeconds);
+            Vouch(_session, timeoutSeconds);
             return true;
         }
 
-        _append ??= Prepared(_connection);
-        _append.Parameters[1].Value = _lastIndex;
-        _append.Parameters[2].Value = _staged.ToArray();
-        _append.CommandTimeout = timeoutSeconds;
-        if (_database.Kept(_connection, timeoutSeconds, _append.ExecuteNonQuery) == _staged.Count)
+        var append = _session.Sql(_append.For(_session), [_leadership.Term, _lastIndex, _staged.ToArray(), _leadership.LeaderId]);
+        if ((append with { TimeoutSeconds = timeoutSeconds, IsFrequent = true }).ExecuteDurably() == _staged.Count)
         {
             return true;
         }
 
         // Another leads; or a backend from before a break in the connection was quicker.
-        if (!IsAppended(_connection))
+        if (!IsAppended(_session))
         {
             return false;
         }
 
-        Vouch(_connection, timeoutSeconds);
+        Vouch(_session, timeoutSeconds);
         return true;
     }
 
     // That it can be read does not say that a standby has it: that a later change has got there does.
-    private void Vouch(NpgsqlConnection connection, int timeoutSeconds)
+    private void Vouch(PostgresSession session, int timeoutSeconds)
     {
-        using var command = _leadership.SignOfLife(connection);
-        command.CommandTimeout = timeoutSeconds;
-        if (_database.Kept(connection, timeoutSeconds, command.ExecuteNonQuery) == 0)
+        if ((_leadership.Heartbeat(session) with { TimeoutSeconds = timeoutSeconds }).ExecuteDurably() == 0)
         {
-            _leadership.Depose("another process leads");
+            _leadership.Depose(PostgresLeadership.ReplacedReason);
             ThrowIfOver();
         }
     }
 
-    private bool IsAppended(NpgsqlConnection connection)
+    private bool IsAppended(PostgresSession session)
     {
-        var row = LeadershipRow.Read(connection, _database);
+        var row = LeadershipRow.Read(session, _database);
         if ((row.Term, row.LeaderId) != (_leadership.Term, _leadership.LeaderId))
         {
             _leadership.Depose($"{row.Holder} leads in term {row.Term}");
@@ -202,36 +197,11 @@ public sealed partial class PostgresRecordLog : IRecordLog
             _database.Place, new InvalidDataException($"It ends with record {row.LastIndex}, though {_lastIndex} was acknowledged: the database has lost records.")));
     }
 
-    private NpgsqlCommand Prepared(NpgsqlConnection connection)
-    {
-        var command = new NpgsqlCommand(
-            $"""
-            WITH leader AS (
-                SELECT leader_id FROM {_database.Writer}
-                WHERE term = $1 AND leader_id = $4 AND $2 = {LeadershipRow.LastIndexOf(_database)} AND {_database.HasMember(_database.Writer)} FOR SHARE)
-            INSERT INTO {_database.Log} (index, leader_id, record)
-            SELECT $2 + place, leader.leader_id, record FROM leader, unnest($3) WITH ORDINALITY AS staged (record, place)
-            ON CONFLICT DO NOTHING
-            """,
-            connection)
-        {
-            Parameters =
-            {
-                new() { Value = _leadership.Term },
-                new() { NpgsqlDbType = NpgsqlDbType.Bigint },
-                new() { NpgsqlDbType = NpgsqlDbType.Array | NpgsqlDbType.Bytea },
-                new() { Value = _leadership.LeaderId },
-            },
-        };
-        command.Prepare();
-        return command;
-    }
-
     private void ThrowIfOver()
     {
         if (_leadership.LostReason is { } reason)
         {
-            throw new LogFailedException(_database.Place, new InvalidOperationException($"This process leads no more: {reason}."));
+            throw new LogFailedException(_database.Place, new InvalidOperationException($"Leadership was lost: {reason}."));
         }
 
         if (_givenUp.IsCancellationRequested)
@@ -242,14 +212,7 @@ public sealed partial class PostgresRecordLog : IRecordLog
 
     private void Disconnect()
     {
-        _append?.Dispose();
-        _connection?.Dispose();
-        (_append, _connection) = (null, null);
-    }
-
-    private static partial class Log
-    {
-        [LoggerMessage(30, LogLevel.Warning, "{Count} records have not arrived for certain and are tried again: {Reason}")]
-        public static partial void Retries(ILogger logger, int count, string reason);
+        _session?.Dispose();
+        _session = null;
     }
 }

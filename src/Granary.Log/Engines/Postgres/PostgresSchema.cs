@@ -1,11 +1,17 @@
-using Microsoft.Extensions.Logging;
+using System.Globalization;
 using Npgsql;
 
 namespace Granary.Log.Engines.Postgres;
 
 /// <summary>Makes the tables, and brings older ones up to date.</summary>
-public static class PostgresSchema
+internal static class PostgresSchema
 {
+    // These two are part of the schema: a change needs a new step.
+    public const int LogSegments = 8;
+    public const int ChunkSegments = 4;
+
+    private const int TimeoutSeconds = 60;
+
     // Any number that nobody else takes a lock by.
     private const long MigrationLock = 0x4772_616E_6172_79;
 
@@ -97,70 +103,82 @@ public static class PostgresSchema
         INSERT INTO {0}.writer (term, leader_id, member_id, silo) SELECT term, leader_id, member_id, silo FROM {0}.leadership;
         ALTER TABLE {0}.leadership DROP COLUMN last_index, ADD COLUMN origin bigint NOT NULL DEFAULT 0;
         """,
+
+        // Running members of version 5 can still read and append. They must not write snapshots, because they then delete rows by ctid, which is
+        // ambiguous across segments. Renaming a column makes their first such statement fail. A table in a publication needs a key to be updated.
+        $$"""
+        ALTER TABLE {0}.version ADD PRIMARY KEY (version);
+        ALTER TABLE {0}.snapshot ADD COLUMN segment integer NOT NULL DEFAULT 0;
+        ALTER TABLE {0}.snapshot_chunk RENAME COLUMN index TO snapshot;
+        {{CreateSegments("log", LogSegments, "index")}}
+        {{CreateSegments("snapshot_chunk", ChunkSegments, "snapshot, place")}}
+        CREATE TABLE {0}.snapshot_writer (
+            one boolean PRIMARY KEY DEFAULT true CHECK (one),
+            owner bigint NOT NULL,
+            token bigint NOT NULL,
+            renewed_at timestamptz NOT NULL
+        );
+        INSERT INTO {0}.snapshot_writer (owner, token, renewed_at) VALUES (0, 0, now());
+        """,
     ];
 
-    /// <summary>As <see cref="Ensure"/>, as soon as the database can be reached.</summary>
-    /// <exception cref="OperationCanceledException">Nobody waits any more.</exception>
-    public static void EnsureWhenReachable(PostgresDatabase database, PostgresOptions options, ILogger logger, CancellationToken cancellationToken) =>
-        database.WhenReachable(
-            connection =>
-            {
-                Ensure(connection, options.Schema);
-                return true;
-            },
-            logger,
-            cancellationToken);
-
-    /// <exception cref="PostgresUnusableException">The tables are those of a newer version, or cannot be made.</exception>
-    /// <exception cref="NpgsqlException">The database is away.</exception>
-    public static void Ensure(PostgresDatabase database, string schema)
-    {
-        using var connection = database.Connect();
-        Ensure(connection, schema);
-    }
-
-    private static void Ensure(NpgsqlConnection connection, string schema)
+    /// <summary>Creates or upgrades the tables in one transaction.</summary>
+    /// <exception cref="PostgresUnusableException">The tables belong to a newer release, or the user lacks a privilege.</exception>
+    public static void Ensure(PostgresSession session, PostgresDatabase database)
     {
         try
         {
-            using var transaction = connection.BeginTransaction();
-            Run(connection, $"SELECT pg_advisory_xact_lock({MigrationLock})");
-            if (Find(connection, schema) is null)
-            {
-                Run(connection, $"CREATE SCHEMA IF NOT EXISTS {schema}; CREATE TABLE {schema}.version (version bigint NOT NULL); INSERT INTO {schema}.version VALUES (0)");
-            }
-
-            using var read = new NpgsqlCommand($"SELECT version FROM {schema}.version", connection);
-            var version = (long)read.ExecuteScalar()!;
+            using var transaction = session.BeginTransaction();
+            (session.Sql($"SELECT pg_advisory_xact_lock({MigrationLock})") with { TimeoutSeconds = TimeoutSeconds }).Execute();
+            var version = ReadOrCreateVersion(session, database);
             if (version > Steps.Length)
             {
                 throw new PostgresUnusableException(
-                    $"the tables in schema {schema} are of version {version}, and this Granary knows {Steps.Length} at most: start one that is as new as the one that made them");
+                    $"the tables in schema {database.SchemaName} are of version {version}, and this Granary knows {Steps.Length} at most: start one that is as new as the one that made them");
             }
 
-            for (var step = version; step < Steps.Length; step++)
+            if (version < Steps.Length)
             {
-                Run(connection, string.Format(System.Globalization.CultureInfo.InvariantCulture, Steps[step], schema));
+                Upgrade(session, database, version);
             }
 
-            Run(connection, $"UPDATE {schema}.version SET version = {Steps.Length} WHERE version < {Steps.Length}");
             transaction.Commit();
         }
-        catch (PostgresException exception) when (!PostgresDatabase.IsPassing(exception))
+        catch (PostgresException exception) when (exception.SqlState == PostgresErrorCodes.InsufficientPrivilege)
         {
-            throw new PostgresUnusableException($"PostgreSQL refuses: {exception.MessageText}", exception);
+            throw new PostgresUnusableException(
+                $"{database.Refusal(exception)}. The user needs CREATE on the database, or USAGE and CREATE on an existing schema, and must own the tables in it", exception);
         }
     }
 
-    private static string? Find(NpgsqlConnection connection, string schema)
+    private static long ReadOrCreateVersion(PostgresSession session, PostgresDatabase database)
     {
-        using var command = new NpgsqlCommand("SELECT to_regclass($1)::text", connection) { Parameters = { new() { Value = $"{schema}.version" } } };
-        return command.ExecuteScalar() as string;
+        // CREATE SCHEMA IF NOT EXISTS requires CREATE on the database even if the schema exists.
+        if (!session.Sql("SELECT EXISTS (SELECT 1 FROM pg_namespace WHERE nspname = $1)", database.SchemaName).Scalar<bool>())
+        {
+            session.RunScript($"CREATE SCHEMA {database.Schema}");
+        }
+
+        if (session.Sql("SELECT to_regclass($1) IS NULL", $"{database.Schema}.version").Scalar<bool>())
+        {
+            session.RunScript($"CREATE TABLE {database.Schema}.version (version bigint NOT NULL); INSERT INTO {database.Schema}.version VALUES (0)");
+        }
+
+        return session.Sql($"SELECT version::bigint FROM {database.Schema}.version").Scalar<long>();
     }
 
-    private static void Run(NpgsqlConnection connection, string sql)
+    private static void Upgrade(PostgresSession session, PostgresDatabase database, long version)
     {
-        using var command = new NpgsqlCommand(sql, connection);
-        command.ExecuteNonQuery();
+        // A running member of schema version 5 holds this lock while it writes a snapshot and deletes records.
+        (session.Sql("SELECT pg_advisory_xact_lock(hashtextextended($1, 0))", $"{database.SchemaName}.snapshot") with { TimeoutSeconds = TimeoutSeconds }).Execute();
+        foreach (var step in Steps.Skip((int)version))
+        {
+            session.RunScript(string.Format(CultureInfo.InvariantCulture, step, database.Schema), TimeoutSeconds);
+        }
+
+        session.RunScript($"UPDATE {database.Schema}.version SET version = {Steps.Length}");
     }
+
+    private static string CreateSegments(string table, int count, string key) => string.Concat(
+        Enumerable.Range(1, count - 1).Select(segment => $"CREATE TABLE {{0}}.{table}_{segment} (PRIMARY KEY ({key})) INHERITS ({{0}}.{table});"));
 }

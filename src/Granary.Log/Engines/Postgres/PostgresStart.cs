@@ -2,7 +2,6 @@ using Granary.Log.Commits;
 using Granary.Storage.Snapshots;
 using Granary.Storage.Stores;
 using Microsoft.Extensions.Logging;
-using Npgsql;
 
 namespace Granary.Log.Engines.Postgres;
 
@@ -19,8 +18,14 @@ public static partial class PostgresStart
         var database = new PostgresDatabase(options);
         try
         {
-            PostgresSchema.EnsureWhenReachable(database, options, logger, cancellationToken);
-            return database;
+            return database.WhenReachable(
+                session =>
+                {
+                    PostgresSchema.Ensure(session, database);
+                    return database;
+                },
+                logger,
+                cancellationToken);
         }
         catch
         {
@@ -31,13 +36,7 @@ public static partial class PostgresStart
 
     /// <summary>The name that the cluster of this log has, by chance: silos of another one are not taken for its own.</summary>
     public static string ClusterName(PostgresDatabase database, ILogger logger, CancellationToken cancellationToken) => database.WhenReachable(
-        connection =>
-        {
-            using var command = new NpgsqlCommand($"SELECT cluster FROM {database.SiloTable}", connection);
-            return (string)command.ExecuteScalar()!;
-        },
-        logger,
-        cancellationToken);
+        session => session.Sql($"SELECT cluster FROM {database.SiloTable}").Scalar<string>(), logger, cancellationToken);
 
     /// <summary>Fills a store from the newest base snapshot: a new one, and one that is to begin anew. With one that was restored or imported a new log begins.</summary>
     /// <param name="database">Has the snapshot; without one the store begins empty.</param>
@@ -47,16 +46,16 @@ public static partial class PostgresStart
     /// <param name="cancellationToken">Gives up.</param>
     /// <exception cref="PostgresUnusableException">The snapshot cannot be used, or the store is not of this log.</exception>
     public static void Seed(PostgresDatabase database, IStore store, bool anew, ILogger logger, CancellationToken cancellationToken) => database.WhenReachable(
-        connection =>
+        session =>
         {
             var state = ReplicaCopy.StateOf(store);
             if (LogOrigin.Is(state) && !anew)
             {
-                LogOrigin.Begin(connection, database, store, state!, logger, cancellationToken);
+                LogOrigin.Begin(session, database, store, state!, logger, cancellationToken);
             }
             else if (anew || state is null or { AppliedIndex: 0 })
             {
-                Fill(connection, database, store, PostgresSnapshots.Newest(connection, database), logger);
+                Fill(session, database, store, PostgresSnapshots.Newest(session, database), logger);
             }
 
             return true;
@@ -68,20 +67,20 @@ public static partial class PostgresStart
     /// <exception cref="PostgresBehindException">The replica is to be seeded anew.</exception>
     /// <exception cref="PostgresUnusableException">The replica is not of this log.</exception>
     public static void CatchUp(PostgresDatabase database, Follower follower, ILogger logger, CancellationToken cancellationToken) => database.WhenReachable(
-        connection =>
+        session =>
         {
-            var row = LeadershipRow.Read(connection, database);
-            Read(connection, database, follower, after => after > row.LastIndex ? row.LastIndex : Math.Max(row.LastToShow, after));
+            var row = LeadershipRow.Read(session, database);
+            Read(session, database, follower, after => after > row.LastIndex ? row.LastIndex : Math.Max(row.LastToShow, after));
             return true;
         },
         logger,
         cancellationToken);
 
     /// <summary>Applies the records of the log up to one, which is chosen by the last that is there already.</summary>
-    internal static void Read(NpgsqlConnection connection, PostgresDatabase database, Follower follower, Func<long, long> through) => follower.Read(
-        (after, leaderId, replay) => PostgresLogReader.Replay(connection, database, after, leaderId, through(after), replay));
+    internal static void Read(PostgresSession session, PostgresDatabase database, Follower follower, Func<long, long> through) => follower.Read(
+        (after, leaderId, replay) => PostgresLogReader.Replay(session, database, after, leaderId, through(after), replay));
 
-    private static void Fill(NpgsqlConnection connection, PostgresDatabase database, IStore store, PostgresSnapshots.Snapshot? snapshot, ILogger logger)
+    private static void Fill(PostgresSession session, PostgresDatabase database, IStore store, PostgresSnapshots.Snapshot? snapshot, ILogger logger)
     {
         if (snapshot is null)
         {
@@ -92,7 +91,7 @@ public static partial class PostgresStart
         Log.Fills(logger, database.Place, snapshot.Index, snapshot.Chunks);
         var start = BootClock.Instance.GetTimestamp();
         var told = start;
-        ReplicaCopy.Fill(store, PostgresSnapshots.Chunks(connection, database, snapshot).Select((chunk, i) =>
+        ReplicaCopy.Fill(store, PostgresSnapshots.Chunks(session, database, snapshot).Select((chunk, i) =>
         {
             if (BootClock.Instance.GetElapsedTime(told) > ProgressInterval)
             {

@@ -14,7 +14,7 @@ namespace Granary.Log.Engines.Postgres;
 public sealed partial class SharedLog : ICommitLog, ILeadership, IReplication, ISnapshotDuty, IDisposable
 {
     // How long what is in flight may wait for the database when the process stops.
-    private static readonly TimeSpan StopPatience = TimeSpan.FromSeconds(10);
+    private static readonly TimeSpan StopPatience = TimeSpan.FromSeconds(3);
 
     // Who takes records asks for more at once, and has an answer after a heartbeat at the latest.
     private const int HeartbeatsOfFollower = 50;
@@ -94,7 +94,7 @@ public sealed partial class SharedLog : ICommitLog, ILeadership, IReplication, I
         _candidate = candidate;
         _thread = new Thread(Run) { IsBackground = true, Name = "granary shared log", Priority = ThreadPriority.AboveNormal };
         _thread.Start();
-        _snapshots = new BaseSnapshots(_database, _replica, this, _options.SnapshotBytes, _loggers.CreateLogger<BaseSnapshots>());
+        _snapshots = new BaseSnapshots(_database, _replica, this, _options, _loggers.CreateLogger<BaseSnapshots>());
     }
 
     public ValueTask Prove(CancellationToken cancellationToken) => Leading.Prove(cancellationToken);
@@ -139,7 +139,10 @@ public sealed partial class SharedLog : ICommitLog, ILeadership, IReplication, I
         }
 
         _read.Note();
-        return await records.Tail.Read(after, _options.HeartbeatInterval, cancellationToken);
+        var newer = await records.Tail.Read(after, _options.HeartbeatInterval, cancellationToken);
+
+        // The follower counts an empty response as a heartbeat, which a leader must not send while it cannot confirm its leadership.
+        return newer is [] && !records.IsLeading ? null : newer;
     }
 
     long ISnapshotDuty.SeenBytes => _follower.TakenBytes + Interlocked.Read(ref _appendedBytes) + (_records?.AppendedBytes ?? 0);
@@ -215,14 +218,16 @@ public sealed partial class SharedLog : ICommitLog, ILeadership, IReplication, I
         }
         catch (Exception exception)
         {
-            Log.Failed(_logger, exception);
-            _failure = exception.Message;
+            _failure = exception is NpgsqlException ? _database.Refusal(exception) : exception.Message;
+
+            // Only an unexpected exception needs its stack trace.
+            Log.Failed(_logger, exception is NpgsqlException or PostgresUnusableException ? null : exception, _failure);
             _following.EndTerm();
             _failed.TrySetResult();
         }
     }
 
-    private void Follow(NpgsqlConnection connection, LeadershipRow row) => _following.Look(connection, row, _candidate!);
+    private void Follow(PostgresSession session, LeadershipRow row) => _following.Look(session, row, _candidate!);
 
     private void Lead(PostgresLeadership leadership)
     {
@@ -231,15 +236,15 @@ public sealed partial class SharedLog : ICommitLog, ILeadership, IReplication, I
 
         // What the leader before has appended since it was last looked at.
         _database.WhenReachable(
-            connection =>
+            session =>
             {
-                PostgresStart.Read(connection, _database, _follower, _ => leadership.LastIndex);
+                PostgresStart.Read(session, _database, _follower, _ => leadership.LastIndex);
                 return true;
             },
             _logger,
             _stopping.Token);
         _follower.End();
-        using var records = new PostgresRecordLog(_database, leadership, _loggers.CreateLogger<PostgresRecordLog>());
+        using var records = new PostgresRecordLog(_database, leadership, SegmentBytes, _loggers.CreateLogger<PostgresRecordLog>());
         using var isOpening = _stopping.Token.UnsafeRegister(static records => ((PostgresRecordLog)records!).GiveUpAfter(TimeSpan.Zero), records);
         using var log = CommitLog.Open(
             records,
@@ -268,12 +273,15 @@ public sealed partial class SharedLog : ICommitLog, ILeadership, IReplication, I
         _following.EndTerm();
         if (log.Failure is { } failure && !leadership.IsDeposed)
         {
-            throw new LogFailedException(_database.Place, new InvalidOperationException(failure));
+            throw new PostgresUnusableException(leadership.LostReason ?? failure);
         }
 
         // At once: others wait for it.
         leadership.Dispose();
     }
+
+    // The log retains about two snapshot intervals, which then fill half of the segments.
+    private long SegmentBytes() => _options.SnapshotIntervalBytes(_replica.Store.SizeBytes) / 2;
 
     private void BeginTerm(PostgresLeadership leadership, PostgresRecordLog records, CommitLog log)
     {
@@ -286,7 +294,7 @@ public sealed partial class SharedLog : ICommitLog, ILeadership, IReplication, I
 
     private static partial class Log
     {
-        [LoggerMessage(1, LogLevel.Critical, "The log can be neither followed nor led any more.")]
-        public static partial void Failed(ILogger logger, Exception exception);
+        [LoggerMessage(1, LogLevel.Critical, "This member cannot use the log any longer: {Reason}")]
+        public static partial void Failed(ILogger logger, Exception? exception, string reason);
     }
 }

@@ -85,12 +85,7 @@ internal sealed class Spool(TemporarySpace space, int bufferBytes) : IDisposable
             BufferSize = 0,
             Options = OperatingSystem.IsWindows() ? FileOptions.DeleteOnClose : FileOptions.None,
         };
-        if (!OperatingSystem.IsWindows())
-        {
-            options.UnixCreateMode = UnixFileMode.UserRead | UnixFileMode.UserWrite;
-        }
-
-        var file = new FileStream(path, options);
+        var file = PrivateFiles.Open(path, options);
         if (!OperatingSystem.IsWindows())
         {
             File.Delete(path);

@@ -17,7 +17,6 @@ internal sealed unsafe record RocksProbe(byte[]? MetaValue, IReadOnlyList<string
     /// <exception cref="StoreDamagedException">A file of the database is damaged or missing.</exception>
     public static RocksProbe Read(string directory, ReadOnlySpan<byte> metaKey)
     {
-        NativeHeap.Share();
         var options = Native.rocksdb_options_create();
         var path = Utf8StringMarshaller.ConvertToUnmanaged(directory);
         try

@@ -18,6 +18,7 @@ public sealed unsafe class RocksStore : IStore
     private readonly nint[] _handles;
     private readonly RocksWriter _writer;
     private readonly string _directory;
+    private readonly bool _isReadOnly;
     private readonly bool _compactsAtOnce;
 
     // Held while files are rewritten.
@@ -42,10 +43,9 @@ public sealed unsafe class RocksStore : IStore
         EntriesPerPause = options.EntriesPerPause;
         if (!options.ReadOnly)
         {
-            Directory.CreateDirectory(options.Directory);
+            PrivateFiles.CreateDirectory(options.Directory);
         }
 
-        NativeHeap.Share();
         _compactsAtOnce = options.CompactsAtOnce;
         using var setup = new RocksSetup(options);
         try
@@ -59,6 +59,8 @@ public sealed unsafe class RocksStore : IStore
 
         Cache = options.ValueCacheBytes > 0 ? new ValueCache(options.ValueCacheBytes) : null;
         _writer = new RocksWriter(Handle, _handles, Cache);
+        _isReadOnly = options.ReadOnly;
+        RestrictFiles();
     }
 
     /// <summary>Whether there is a store in a directory.</summary>
@@ -231,6 +233,7 @@ public sealed unsafe class RocksStore : IStore
         _flushing.Enter();
         _flushing.Exit();
         Leave();
+        RestrictFiles();
     }
 
     /// <summary>Applies changes, all or nothing.</summary>
@@ -346,5 +349,14 @@ public sealed unsafe class RocksStore : IStore
         Native.rocksdb_close(Handle);
         _writer.Dispose();
         Cache?.Dispose();
+    }
+
+    // RocksDB creates files with the umask of the process. Until this runs, only the mode of the directory protects them.
+    private void RestrictFiles()
+    {
+        if (!_isReadOnly && Directory.Exists(_directory))
+        {
+            Array.ForEach(Directory.GetFiles(_directory), PrivateFiles.Restrict);
+        }
     }
 }

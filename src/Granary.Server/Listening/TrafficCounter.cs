@@ -5,8 +5,8 @@ using Microsoft.AspNetCore.Connections;
 
 namespace Granary.Server.Listening;
 
-/// <summary>Counts the bytes that go over client connections.</summary>
-internal sealed class ClientTraffic
+/// <summary>Counts the bytes that go over a set of connections.</summary>
+internal sealed class TrafficCounter
 {
     private long _received;
     private long _sent;
@@ -32,7 +32,7 @@ internal sealed class ClientTraffic
 
     private sealed record CountedTransport(PipeReader Input, PipeWriter Output) : IDuplexPipe;
 
-    private sealed class CountedReader(PipeReader inner, ClientTraffic traffic) : PipeReader
+    private sealed class CountedReader(PipeReader inner, TrafficCounter traffic) : PipeReader
     {
         private ReadOnlySequence<byte> _read;
 
@@ -81,7 +81,7 @@ internal sealed class ClientTraffic
         }
     }
 
-    private sealed class CountedWriter(PipeWriter inner, ClientTraffic traffic) : PipeWriter
+    private sealed class CountedWriter(PipeWriter inner, TrafficCounter traffic) : PipeWriter
     {
         // What all connections count together is counted once for each flush: an answer is written in many pieces.
         private long _written;

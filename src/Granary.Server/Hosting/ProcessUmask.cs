@@ -2,13 +2,13 @@ using System.Runtime.InteropServices;
 
 namespace Granary.Server.Hosting;
 
-/// <summary>Has all files that the process makes from now on be its user's alone, whichever library makes them.</summary>
-internal static class PrivateFiles
+/// <summary>Makes all new files private, including RocksDB's. It affects the whole process, so only the <c>granary</c> executable calls it.</summary>
+internal static class ProcessUmask
 {
-    // No right for the group and for others.
+    // Octal 077: no permission for the group or for others.
     private const uint OthersMask = 0x3F;
 
-    public static void Begin()
+    public static void Restrict()
     {
         if (!OperatingSystem.IsWindows())
         {

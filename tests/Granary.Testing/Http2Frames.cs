@@ -1,10 +1,10 @@
 using System.Buffers.Binary;
 using System.Text;
 
-namespace Granary.Fuzz.Tests;
+namespace Granary.Testing;
 
 /// <summary>Frames of HTTP/2, allowed or not.</summary>
-internal static class Http2Frames
+public static class Http2Frames
 {
     public const int FrameHeaderBytes = 9;
 
