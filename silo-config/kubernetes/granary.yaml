@@ -1,7 +1,7 @@
 # Three silos with their log in a PostgreSQL that is there already. Make the secret first, with the connection string of the database:
-#   kubectl create secret generic granary-postgres --from-literal=connection='Host=db;Database=granary;Username=granary;Password=...'
+#   kubectl create secret generic granary-postgres --from-literal=connection='postgresql://granary:PASSWORD@db/granary'
 #   kubectl apply -f silo-config/kubernetes/granary.yaml
-# Clients use granary:2379. The image is that of silo-config/container/Dockerfile: push it to your registry, and name it at image: below.
+# Clients use granary.NAMESPACE.svc:2379. The image is that of silo-config/container/Dockerfile: push it to your registry, and name it at image: below.
 # To upgrade take a snapshot, apply the new image, and delete all pods at once: silos of two versions cannot always use one database.
 apiVersion: v1
 kind: Service
@@ -71,11 +71,12 @@ spec:
         prometheus.io/scrape: "true"
         prometheus.io/port: "2379"
     spec:
-      terminationGracePeriodSeconds: 20
+      terminationGracePeriodSeconds: 25
       securityContext:
         runAsNonRoot: true
         runAsUser: 1654
         fsGroup: 1654
+        seccompProfile: { type: RuntimeDefault }
       affinity:
         podAntiAffinity:
           preferredDuringSchedulingIgnoredDuringExecution:
@@ -90,6 +91,8 @@ spec:
           env:
             - name: POD_NAME
               valueFrom: { fieldRef: { fieldPath: metadata.name } }
+            - name: POD_NAMESPACE
+              valueFrom: { fieldRef: { fieldPath: metadata.namespace } }
             - name: POD_IP
               valueFrom: { fieldRef: { fieldPath: status.podIP } }
             - name: GRANARY_POSTGRES
@@ -98,9 +101,10 @@ spec:
             - --engine=postgres
             - --name=$(POD_NAME)
             - --data-dir=/data
-            - --listen-client-urls=http://0.0.0.0:2379
-            - --advertise-client-urls=http://$(POD_NAME).granary-peers:2379
-            - --listen-peer-urls=https://0.0.0.0:2380
+            # [::] accepts IPv4 and IPv6. Granary adds the brackets if POD_IP is an IPv6 address.
+            - --listen-client-urls=http://[::]:2379
+            - --advertise-client-urls=http://$(POD_NAME).granary-peers.$(POD_NAMESPACE).svc:2379
+            - --listen-peer-urls=https://[::]:2380
             - --initial-advertise-peer-urls=https://$(POD_IP):2380
             - --peer-auto-tls
             - --log-format=json

@@ -3,7 +3,7 @@ groups:
   - name: granary
     rules:
       - alert: GranaryDown
-        expr: up{job="granary"} == 0
+        expr: up{job=~"granary.*"} == 0
         for: 1m
         labels: { severity: critical }
         annotations:
