@@ -7,7 +7,7 @@ namespace Granary.DistributedLock;
 /// <summary>A lock that one process has at a time. It is the one of <c>etcdctl lock</c> and of <see cref="GranaryCoordination.LockAsync"/>; who waits for it gets it in turn.</summary>
 public sealed class GranaryDistributedLock : IDistributedLock
 {
-    private static readonly TimeSpan FirstAttemptTimeout = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan FirstAttemptTimeout = TimeSpan.FromSeconds(2);
 
     private readonly IGranaryClient _client;
     private readonly TimeSpan? _timeToLive;

@@ -34,7 +34,7 @@ public static class PrivateFiles
         writer.Write(text);
     }
 
-    /// <summary>Restricts a file that was created by an API without a mode. Its directory protects it until then, so a failure is ignored.</summary>
+    /// <summary>Restricts a file that was created by an API without a mode. A failure is ignored.</summary>
     public static void Restrict(string path)
     {
         try
@@ -44,9 +44,9 @@ public static class PrivateFiles
                 File.SetUnixFileMode(path, OwnerFile);
             }
         }
-        catch (Exception exception) when (exception is IOException or UnauthorizedAccessException)
+        catch (Exception exception) when (exception is IOException or UnauthorizedAccessException or ArgumentException)
         {
-            // The file is gone, or the file system has no modes.
+            // The file is gone, it is an abstract socket, or the file system has no modes.
         }
     }
 }

@@ -17,6 +17,7 @@ public sealed class ConnectionStringTests
         "postgresql://me:{0}@db:5432/store?sslmode=require", "postgres://db/store?password={0}&user=me", "postgresql+driver://me:{0}@db/store", "me:{0}@db/store",
         "host=db password={0} user=me", "password='{0}' host=db", "Host=db;Password={0};Username=me", "Host=db;Username=me Password={0}", "Host=db,Password={0}",
         "Host=postgresql://me:{0}@db", "dbname=postgresql://me:{0}@db", "Host=db\nPassword={0}",
+        "postgresql://db:5432/store?schema=public&password={0}", "user=me;host=db;pass={0}", "postgresql://me%3A{0}@db",
     ];
 
     [Fact]

@@ -12,8 +12,11 @@ public sealed class EmbeddingTests
     {
         var home = Directory.CreateTempSubdirectory("granary-embedded-").FullName;
         var (data, address) = (Path.Combine(home, "data"), $"http://127.0.0.1:{LoopbackPorts.Take()}");
-        var settings = new Dictionary<string, string> { ["data-dir"] = data, ["listen-client-urls"] = address, ["advertise-client-urls"] = address, ["log-level"] = "error" };
-        await (await GranaryHost.StartAsync(settings, static _ => { }, TestContext.Current.CancellationToken)).DisposeAsync();
+        var settings = new Dictionary<string, string> { ["data-dir"] = data, ["listen-client-urls"] = $"unix://{home}/socket", ["advertise-client-urls"] = address, ["log-level"] = "error" };
+        await using (await GranaryHost.StartAsync(settings, static _ => { }, TestContext.Current.CancellationToken))
+        {
+            Assert.Equal(UnixFileMode.UserRead | UnixFileMode.UserWrite, File.GetUnixFileMode($"{home}/socket"));
+        }
 
         // Another test may have started a server in this process already, so the umask is compared with that of the parent.
         var parent = Status("self", "PPid");

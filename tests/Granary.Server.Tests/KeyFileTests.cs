@@ -1,5 +1,6 @@
 using System.Buffers.Text;
 using System.Security.Cryptography;
+using System.Security.Cryptography.X509Certificates;
 using System.Text;
 using Google.Protobuf;
 using Granary.Mvcc.Auth;
@@ -59,6 +60,29 @@ public sealed class KeyFileTests : IDisposable
             var file = Write("all", text, encoding);
             Assert.Equal("CN=server", CertificateFiles.ReadWithChain(file, "cert-file", file, "key-file").TargetCertificate.Subject);
         }
+    }
+
+    [Theory]
+    [InlineData("CN=ca, O=Acme, E=ops@acme.example", true, true)]
+    [InlineData("O=ACME, CN=ca", true, true)]
+    [InlineData("O=ACME, CN=ca", false, true)]
+    [InlineData("CN=other, O=Acme", false, false)]
+    public void A_revocation_list_applies_to_the_certificates_of_its_issuer_however_it_spells_the_name(string listIssuer, bool namesKey, bool isRevoked)
+    {
+        using var key = ECDsa.Create();
+        var (signer, identifier) = (X509SignatureGenerator.CreateForECDsa(key), X509AuthorityKeyIdentifierExtension.CreateFromSubjectKeyIdentifier([1, 2, 3]));
+        var request = new CertificateRequest("CN=client", key, HashAlgorithmName.SHA256);
+        if (namesKey)
+        {
+            request.CertificateExtensions.Add(identifier);
+        }
+
+        var tomorrow = DateTimeOffset.UtcNow.AddDays(1);
+        using var client = request.Create(new X500DistinguishedName("CN=ca, O=Acme, E=ops@acme.example"), signer, DateTimeOffset.UtcNow, tomorrow, [7]);
+        var list = new CertificateRevocationListBuilder();
+        list.AddEntry(client);
+        var revoked = RevocationList.Parse(list.Build(new X500DistinguishedName(listIssuer), signer, 1, tomorrow, HashAlgorithmName.SHA256, identifier));
+        Assert.Equal(isRevoked, revoked.Objection([client]) is not null);
     }
 
     [Fact]

@@ -88,6 +88,8 @@ public sealed class SettingValueTests : IDisposable
     [InlineData("client-transport-security:\n  ca-file:", "ca-file is not a setting and has no value")]
     [InlineData("data-dir: ~/granary", "~ is not expanded")]
     [InlineData("client-transport-security:\n  client-cert-auth: true", "clients connect without a certificate")]
+    [InlineData("engine: postgres\npostgres: host=db\npeer-auto-tls: true", "any process that reaches it has full access")]
+    [InlineData("max-request-bytes: 4GiB", "each log segment 1024 MiB")]
     public void A_probable_mistake_is_a_warning(string yaml, string warning) =>
         Assert.Contains(warning, Assert.Single(Read(yaml).Advisories.Concat(_warnings)), StringComparison.Ordinal);
 

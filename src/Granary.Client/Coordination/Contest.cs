@@ -6,6 +6,8 @@ namespace Granary.Client;
 /// </summary>
 internal sealed class Contest(IGranaryClient client, Bytes name, GranaryLease lease)
 {
+    private static readonly TimeSpan MonitorRetryInterval = TimeSpan.FromSeconds(1);
+
     private readonly KeyRange _all = All(name);
     private long _entered;
 
@@ -60,30 +62,43 @@ internal sealed class Contest(IGranaryClient client, Bytes name, GranaryLease le
     {
         for (var seen = _entered; ;)
         {
-            await IsGone(Key, seen, cancellationToken).ConfigureAwait(false);
-            var now = await Persistence.UntilAnswered(() => client.RangeAsync(Key, cancellationToken: cancellationToken), cancellationToken).ConfigureAwait(false);
-            if (now.KeyValues is not [var own] || own.CreateRevision != _entered)
+            try
             {
-                return;
-            }
+                if (await IsGone(Key, seen, cancellationToken).ConfigureAwait(false))
+                {
+                    return;
+                }
 
-            // The watch ended because of a compaction.
-            seen = now.Revision;
+                var now = await client.RangeAsync(Key, cancellationToken: cancellationToken).ConfigureAwait(false);
+                if (now.KeyValues is not [var own] || own.CreateRevision != _entered)
+                {
+                    return;
+                }
+
+                seen = now.Revision;
+            }
+            catch (GranaryException)
+            {
+                await Task.Delay(MonitorRetryInterval, cancellationToken).ConfigureAwait(false);
+            }
         }
     }
 
-    private async Task IsGone(Bytes key, long revision, CancellationToken cancellationToken)
+    /// <summary>Waits for the deletion of a key after a revision; returns false if a compaction hides whether there was one.</summary>
+    private async Task<bool> IsGone(Bytes key, long revision, CancellationToken cancellationToken)
     {
         try
         {
             await foreach (var _ in client.WatchAsync(key, new WatchOptions { StartRevision = revision + 1, ExcludePuts = true }, cancellationToken).ConfigureAwait(false))
             {
-                return;
+                return true;
             }
         }
         catch (CompactedException)
         {
-            // Whoever asks looks anew.
+            // The caller reads the current state.
         }
+
+        return false;
     }
 }

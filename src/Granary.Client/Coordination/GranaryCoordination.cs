@@ -116,7 +116,7 @@ public static class GranaryCoordination
             throw;
         }
 
-        await lease.DisposeAsync().ConfigureAwait(false);
+        await lease.DisposeAsync().AsTask().WaitAsync(cancellationToken).ConfigureAwait(false);
         return null;
     }
 

@@ -84,7 +84,7 @@ public sealed class GranaryLease : IAsyncDisposable
         _lost.Dispose();
     }
 
-    /// <summary>Also signals <see cref="Lost"/> when a monitor completes. If the monitor fails, only the renewals detect a loss.</summary>
+    /// <summary>Also signals <see cref="Lost"/> when a monitor completes.</summary>
     internal void LoseWhen(Func<CancellationToken, Task> monitor) => _monitoring = Task.Run(async () =>
     {
         await monitor(_ending.Token).ConfigureAwait(false);

@@ -41,7 +41,7 @@ internal static class CommandErrors
             or StoreDamagedException or RocksException or LogDamagedException or LogInUseException or InvalidDataException or UnsupportedFormatException
             or MigrationException)
         {
-            await Console.Error.WriteLineAsync($"granary: {exception.Message}");
+            await Console.Error.WriteLineAsync($"granary: {SystemErrors.Describe(exception)}");
             return Failed;
         }
     }

@@ -156,7 +156,7 @@ internal static class CommandLine
         {
             // Whatever it is: a line for people, and the whole of it for whoever asks.
             var isDebug = "debug".Equals(flags.GetValueOrDefault("log-level"), StringComparison.OrdinalIgnoreCase);
-            standardError.Fail($"cannot serve: {(isDebug ? exception : exception.GetBaseException().Message)}");
+            standardError.Fail($"cannot serve: {(isDebug ? exception : SystemErrors.Describe(exception.GetBaseException()))}");
             return 1;
         }
     }

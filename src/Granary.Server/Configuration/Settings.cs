@@ -12,6 +12,9 @@ internal static class Settings
 {
     private const string ConfigFileVariable = "ETCD_CONFIG_FILE";
 
+    // Above this, a request no longer fits into a log segment of the default size.
+    private const int LargeRequestBytes = 32 << 20;
+
     private const string TracingSwitch = "enable-distributed-tracing";
 
     private static readonly Flag LogFormatFlag = Flags.Effective.Single(static flag => flag.Name == "log-format");
@@ -208,10 +211,10 @@ internal static class Settings
             throw new SettingsException("--enable-grain-dashboard is opened from the console, which needs --enable-console and --enable-grpc-gateway: leave both on");
         }
 
-        options = options with { Advisories = [.. settings.Where(StartsWithTilde).Select(TildeAdvisory), .. CheckTls(options)] };
+        options = options with { Advisories = [.. settings.Where(StartsWithTilde).Select(TildeAdvisory), .. CheckTls(options), .. CheckRequestSize(options)] };
         if (options.Engine == Engine.Postgres)
         {
-            CheckPeerTls(options);
+            options = options with { Advisories = [.. options.Advisories, .. CheckPeerTls(options)] };
         }
         else
         {
@@ -315,9 +318,17 @@ internal static class Settings
         return [];
     }
 
-    private static void CheckPeerTls(ServerOptions options)
+    /// <summary>Checks the TLS settings for peers, and returns warnings about them.</summary>
+    private static string[] CheckPeerTls(ServerOptions options)
     {
         var tls = options.PeerTls;
+        if (options.ListenPeerUrls.FirstOrDefault(static url => url.IsSecure) is not { } secure)
+        {
+            return tls.HasCertificate || tls.RequiresClientCertificate
+                ? [$"the peer TLS settings have no effect, because {options.ListenPeerUrls[0]} does not use TLS: any process that reaches it has full access. Listen for peers on https://"]
+                : [];
+        }
+
         MustBelongTogether(tls.CertificateFile, tls.KeyFile, "peer-");
         MustBelongTogether(tls.ClientCertificateFile, tls.ClientKeyFile, "peer-client-");
 
@@ -326,17 +337,18 @@ internal static class Settings
             throw new SettingsException("--peer-client-cert-auth needs --peer-trusted-ca-file: whose members are to be let in");
         }
 
-        if (options.ListenPeerUrls.FirstOrDefault(static url => url.IsSecure) is { } secure && !tls.HasCertificate && !tls.AutoTls)
+        if (!tls.HasCertificate && !tls.AutoTls)
         {
             throw new SettingsException(
                 $"cannot listen on {secure} without a certificate: name one by --peer-cert-file and --peer-key-file, or have one made by --peer-auto-tls");
         }
 
-        if ((tls.HasCertificate || tls.AutoTls) && options.ListenPeerUrls.All(static url => !url.IsSecure))
-        {
-            throw new SettingsException($"--peer-… asks for TLS between members, and {options.ListenPeerUrls[0]} does not speak it: listen for peers at https://");
-        }
+        return [];
     }
+
+    private static string[] CheckRequestSize(ServerOptions options) => options is { Engine: Engine.Embedded, MaxRequestBytes: > LargeRequestBytes }
+        ? [$"--max-request-bytes makes each log segment {Hosting.Storage.LogOptions("", options.MaxRequestBytes).SegmentBytes >> 20} MiB large, and the disk must hold at least three"]
+        : [];
 
     private static void MustBelongTogether(string? certificateFile, string? keyFile, string prefix)
     {

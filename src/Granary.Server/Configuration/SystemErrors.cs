@@ -19,6 +19,13 @@ internal static class SystemErrors
         _ => exception.Message,
     };
 
+    /// <summary>Describes any exception. .NET's file errors carry their path only in their message, in quotes.</summary>
+    public static string Describe(Exception exception) =>
+        exception is FileNotFoundException or DirectoryNotFoundException or UnauthorizedAccessException or IOException { HResult: > 0 }
+        && exception.Message.Split('\'') is [_, .. var quoted, _] && string.Join('\'', quoted) is { Length: > 0 } path
+            ? $"{path} cannot be used: {OfFile(exception, path)}"
+            : exception.Message;
+
     public static string OfListener(Exception exception) => exception.GetBaseException() switch
     {
         AddressInUseException or SocketException { SocketErrorCode: SocketError.AddressAlreadyInUse } => "address already in use: stop the other process, or choose another port",

@@ -271,7 +271,7 @@ internal sealed partial class GranaryServer : IAsyncDisposable
         }
         catch (Exception exception) when (exception is not (SettingsException or OperationCanceledException))
         {
-            throw new SettingsException(exception.Message);
+            throw new SettingsException(SystemErrors.Describe(exception));
         }
     }
 

@@ -8,6 +8,7 @@ using Granary.Log.Engines.Postgres;
 using Granary.Log.Migrations;
 using Granary.Mvcc.Keys;
 using Granary.Server.Configuration;
+using Granary.Server.Membership;
 using Granary.Storage.Replicas;
 using Granary.Storage.Snapshots;
 using Granary.Storage.Stores.Lagging;
@@ -233,7 +234,7 @@ internal sealed partial class Storage : IDisposable
             var follower = new Follower(replica, loggers.CreateLogger<Follower>(), stopping.Token);
             follower.Begin();
             PostgresStart.CatchUp(database, follower, logger, cancellationToken);
-            RefuseRemovedMember(options, directory, database, logger, cancellationToken);
+            RemovedMember.Refuse(directory, options, database.WhenReachable(session => PostgresMembers.Read(session, database), logger, cancellationToken));
             return new Storage(
                 replica,
                 new SharedLog(database, options.Postgres, replica, follower, logOptions with { Room = space.Room }, loggers, stopping),
@@ -250,18 +251,6 @@ internal sealed partial class Storage : IDisposable
             database?.Dispose();
             held?.Dispose();
             throw;
-        }
-    }
-
-    /// <summary>A removed member must not rejoin merely because its supervisor restarts it.</summary>
-    private static void RefuseRemovedMember(ServerOptions options, DataDirectory directory, PostgresDatabase database, ILogger logger, CancellationToken cancellationToken)
-    {
-        if (directory.MemberId is { } id && PostgresMembers.IsRemoved(
-            database.WhenReachable(session => PostgresMembers.Read(session, database), logger, cancellationToken), id, options.Name, options.AdvertisedPeerUrls))
-        {
-            throw new SettingsException(
-                $"the member {id:x} has been permanently removed from the cluster. To rejoin, run `etcdctl member add {options.Name} " +
-                $"--peer-urls={string.Join(',', options.AdvertisedPeerUrls)}`, or start with an empty data directory instead of {directory.Path}");
         }
     }
 

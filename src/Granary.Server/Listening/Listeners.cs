@@ -3,6 +3,7 @@ using System.Net.Sockets;
 using Granary.Server.Configuration;
 using Granary.Server.Http;
 using Granary.Server.Tls;
+using Granary.Storage;
 using Microsoft.AspNetCore.Server.Kestrel.Core;
 using Microsoft.AspNetCore.Server.Kestrel.Transport.Sockets;
 
@@ -78,6 +79,12 @@ internal static class Listeners
         }
 
         var socket = SocketTransportOptions.CreateDefaultBoundListenSocket(endpoint);
+        if (endpoint is UnixDomainSocketEndPoint)
+        {
+            // Before it listens, so that the umask of an embedding application cannot let other users in.
+            PrivateFiles.Restrict(endpoint.ToString()!);
+        }
+
         if (endpoint is IPEndPoint)
         {
             // Connections have what their listener has.

@@ -23,10 +23,13 @@ internal sealed class Campaign(
     {
         var address = silo.SiloAddress.ToParsableString();
         var process = $"{options.Name} ({Environment.MachineName}, process {Environment.ProcessId})";
+        var directory = DataDirectory.Existing(options.EffectiveDataDirectory);
         var self = await Task.Run(
             () => database.WhenReachable(
                 session =>
                 {
+                    // Checked again, because the silo may have taken a minute to join.
+                    RemovedMember.Refuse(directory, options, PostgresMembers.Read(session, database));
                     var joined = PostgresMembers.Join(
                         session, database, new PostgresMember(0, options.Name, options.AdvertisedPeerUrls, options.AdvertiseClientUrls, address, process, IsLearner: false));
                     members.Refresh(session);
@@ -35,7 +38,7 @@ internal sealed class Campaign(
                 logger,
                 cancellationToken),
             cancellationToken);
-        DataDirectory.Existing(options.EffectiveDataDirectory).MarkSharedLog(self.Id);
+        directory.MarkSharedLog(self.Id);
         log.Begin(new Candidate(self.Id, address, process));
         _ = GiveUpWithSilo();
         while (!log.IsServing)

@@ -32,7 +32,9 @@ internal sealed partial class PostgresMembershipTable : IMembershipTable
         _stopping.Register(() => _options.MaxJoinAttemptTime = RetryTimeWhileStopping);
     }
 
-    public async Task InitializeMembershipTable(bool tryInitTableVersion)
+    public Task InitializeMembershipTable(bool tryInitTableVersion) => InitializeMembershipTableAsync(tryInitTableVersion, CancellationToken.None);
+
+    public async Task InitializeMembershipTableAsync(bool tryInitTableVersion, CancellationToken cancellationToken)
     {
         // Orleans retries every other call of a joining silo, but not this one.
         var start = Stopwatch.GetTimestamp();
@@ -40,12 +42,12 @@ internal sealed partial class PostgresMembershipTable : IMembershipTable
         {
             try
             {
-                await DeadSilos.Retire(this, _silo.Name, _options.IAmAliveTablePublishTimeout * _options.NumMissedTableIAmAliveLimit);
+                await DeadSilos.Retire(this, _silo, _options.IAmAliveTablePublishTimeout * _options.NumMissedTableIAmAliveLimit, cancellationToken);
                 return;
             }
             catch (Exception exception) when (PostgresErrors.IsTransient(exception) && Stopwatch.GetElapsedTime(start) < _options.MaxJoinAttemptTime)
             {
-                await Task.Delay(_options.IAmAliveTablePublishTimeout);
+                await Task.Delay(_options.IAmAliveTablePublishTimeout, cancellationToken);
             }
         }
     }

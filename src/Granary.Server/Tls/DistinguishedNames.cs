@@ -12,9 +12,8 @@ internal static class DistinguishedNames
     /// <summary>Returns the subject's common name, or null. As in Go, the last of several counts.</summary>
     public static string? CommonName(X509Certificate2 certificate) => Attributes(certificate.SubjectName.RawData).FindLast(static attribute => attribute.Oid == CommonNameOid).Value;
 
-    /// <summary>Returns a key that ignores the order, case and string types of a name's attributes, which tools change when they copy a CA's name into a CRL.</summary>
-    public static string Canonical(ReadOnlyMemory<byte> name) =>
-        string.Join('\n', Attributes(name).Select(static attribute => $"{attribute.Oid}={attribute.Value.Trim().ToUpperInvariant()}").Order(StringComparer.Ordinal));
+    /// <summary>Returns a name's attributes without their order, case and string types, which tools change when they copy a CA's name into a CRL.</summary>
+    public static HashSet<string> Canonical(ReadOnlyMemory<byte> name) => [.. Attributes(name).Select(static attribute => $"{attribute.Oid}={attribute.Value.Trim().ToUpperInvariant()}")];
 
     private static List<(string Oid, string Value)> Attributes(ReadOnlyMemory<byte> name)
     {

@@ -40,10 +40,12 @@ internal sealed class RevocationList
             ? $"the certificate with serial number {revoked.SerialNumber} is revoked"
             : null;
 
-    // A serial number is unique only within one CA. Two CAs can share a name, and then only the key identifier distinguishes them.
+    // A serial number is unique only within one CA, which a key identifier names best. Without one, the CRL's issuer need only be a part of the
+    // certificate's: Go's tools drop attributes such as emailAddress when they write a CRL.
     private bool Contains(X509Certificate2 certificate) => _bySerial[Convert.ToHexString(certificate.SerialNumberBytes.Span)].Any(entry =>
-        entry.Issuer == DistinguishedNames.Canonical(certificate.IssuerName.RawData)
-        && (entry.IssuerKey is null || KeyIdentifier(certificate.Extensions[AuthorityKeyOid]?.RawData) is not { } key || key == entry.IssuerKey));
+        entry.IssuerKey is not null && KeyIdentifier(certificate.Extensions[AuthorityKeyOid]?.RawData) is { } key
+            ? key == entry.IssuerKey
+            : entry.Issuer.IsSubsetOf(DistinguishedNames.Canonical(certificate.IssuerName.RawData)));
 
     private static List<Entry> Entries(byte[] encoded)
     {
@@ -91,5 +93,5 @@ internal sealed class RevocationList
         }
     }
 
-    private sealed record Entry(string Serial, string Issuer, string? IssuerKey);
+    private sealed record Entry(string Serial, HashSet<string> Issuer, string? IssuerKey);
 }

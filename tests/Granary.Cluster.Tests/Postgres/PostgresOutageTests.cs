@@ -56,6 +56,17 @@ public sealed class PostgresOutageTests : PostgresTest
 
     [Fact]
     [Trait(Tier.Name, Tier.Full)]
+    public async Task A_second_process_under_a_name_replaces_the_first_which_names_that_cause()
+    {
+        var first = await Leader();
+        var second = await Follower($"--name={first.MemberName}");
+        Assert.Equal(CannotWrite, await first.Ended("it was replaced", Stop));
+        Assert.Contains("started under the same name", first.Log.Split('\n')[^1], StringComparison.Ordinal);
+        await Leads(second);
+    }
+
+    [Fact]
+    [Trait(Tier.Name, Tier.Full)]
     public async Task Without_the_database_no_member_claims_a_leader_and_each_stops_in_time()
     {
         await using var wire = TcpProxy.To(Database.Port);

@@ -19,6 +19,8 @@ public sealed class ConnectionStringTests
     [InlineData("postgres://db?sslrootcert=system&channel_binding=require", "Host=db;Port=5432;SSL Mode=VerifyFull;Channel Binding=Require")]
     [InlineData(@"host=db password = 'a b\'c' user=me", "Host=db;Port=5432;Username=me;Password=\"a b'c\";SSL Mode=Prefer")]
     [InlineData("host=db password=a;b dbname=store\n", "Host=db;Port=5432;Database=store;Password=\"a;b\";SSL Mode=Prefer")]
+    [InlineData("host=db require_auth=!password,!md5", "Host=db;Port=5432;SSL Mode=Prefer;Require Auth=!Password,!MD5")]
+    [InlineData("host=db require_auth=scram-sha-256", "Host=db;Port=5432;SSL Mode=Prefer;Require Auth=ScramSHA256")]
     [InlineData("host=db; port=1; username=me", "Host=db;Port=1;Username=me")]
     [InlineData("Host=a:1,b:2;Password=x y=z", "Host=a:1,b:2;Password=\"x y=z\"")]
     public void Each_form_is_translated(string text, string expected) => AssertMeans(expected, text, []);
@@ -45,6 +47,7 @@ public sealed class ConnectionStringTests
     [InlineData("host=db password='open", "setting number 2 has no closing quote")]
     [InlineData("host=db sslmode=perhaps", "sslmode has an invalid value")]
     [InlineData("host=db sslcrl=/revoked.crl", "sslcrl is not supported")]
+    [InlineData("dbname=store;host=db;user=me", "setting number 1 has an unknown keyword")]
     [InlineData("Host=db;Colour=red", "setting number 2 has an unknown keyword")]
     [InlineData("Host=db;Username=me Password=x", "\"Username\" seems to contain a password")]
     public void An_error_names_its_place(string text, string problem) =>

@@ -6,6 +6,7 @@ namespace Granary.Log.Engines.Postgres;
 /// <summary>Decides which failures of the database a retry can cure.</summary>
 public static class PostgresErrors
 {
+    private const string DatabaseDropped = "57P04";
     private const string IdleInTransactionTimeout = "25P03";
     private const string TransactionTimeout = "25P04";
 
@@ -19,7 +20,9 @@ public static class PostgresErrors
     /// <summary>Whether the database is unreachable, overloaded, starting, stopping or failing over.</summary>
     public static bool IsTransient(Exception exception) => exception switch
     {
-        PostgresException { SqlState: PostgresErrorCodes.ObjectNotInPrerequisiteState or "57P04" } => false,
+        // As a fatal error, this means that the database does not allow connections at the moment.
+        PostgresException { SqlState: PostgresErrorCodes.ObjectNotInPrerequisiteState } postgres => postgres.InvariantSeverity == "FATAL",
+        PostgresException { SqlState: DatabaseDropped } => false,
         PostgresException { SqlState: PostgresErrorCodes.ProtocolViolation } => !IsMisconfiguration(exception),
         PostgresException postgres => postgres.IsTransient
             || postgres.SqlState is PostgresErrorCodes.ReadOnlySqlTransaction or IdleInTransactionTimeout or TransactionTimeout or ['5', '7', ..] or ['0', '8', ..],

@@ -47,14 +47,6 @@ public static class PostgresMembers
         return session.Durably(join.TimeoutSeconds, () => join.Rows(Member)).Single();
     }
 
-    /// <summary>Whether a member was removed and has not been added again.</summary>
-    /// <param name="members">The current members.</param>
-    /// <param name="id">The ID that the member last had.</param>
-    /// <param name="name">Its name.</param>
-    /// <param name="peerUrls">Its peer URLs.</param>
-    public static bool IsRemoved(IReadOnlyList<PostgresMember> members, ulong id, string name, IReadOnlyList<string> peerUrls) =>
-        !members.Any(member => member.Id == id || ((member.Name.Length == 0 || member.Name == name) && member.PeerUrls.Intersect(peerUrls).Any()));
-
     /// <summary>Adds a member that has not started yet.</summary>
     /// <param name="session">The session.</param>
     /// <param name="database">The database.</param>

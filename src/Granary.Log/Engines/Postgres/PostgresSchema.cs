@@ -105,9 +105,9 @@ internal static class PostgresSchema
         """,
 
         // Running members of version 5 can still read and append. They must not write snapshots, because they then delete rows by ctid, which is
-        // ambiguous across segments. Renaming a column makes their first such statement fail. A table in a publication needs a key to be updated.
+        // ambiguous across segments. Renaming a column makes their first such statement fail. A table in a publication needs a replica identity to be updated.
         $$"""
-        ALTER TABLE {0}.version ADD PRIMARY KEY (version);
+        ALTER TABLE {0}.version REPLICA IDENTITY FULL;
         ALTER TABLE {0}.snapshot ADD COLUMN segment integer NOT NULL DEFAULT 0;
         ALTER TABLE {0}.snapshot_chunk RENAME COLUMN index TO snapshot;
         {{CreateSegments("log", LogSegments, "index")}}

@@ -41,23 +41,21 @@ internal sealed class SnapshotWriter : IDisposable
     }
 
     /// <summary>Stores a snapshot, and retires all but the newest two.</summary>
-    /// <exception cref="InvalidOperationException">The leader has changed, the lease has expired, or no segment is free.</exception>
+    /// <exception cref="InvalidOperationException">The snapshot is not of this log, the lease has expired, or no segment is free.</exception>
     public void Store(long index, ulong leaderId, IEnumerable<byte[]> chunks)
     {
         var (segment, count) = StoreChunks(index, chunks);
         var stored = Execute(
             $"""
-            WITH held AS ({Renew} RETURNING 1)
-            INSERT INTO {_database.Snapshots} (index, leader_id, chunks, segment)
-            SELECT $2, $3, $4, $5 FROM held WHERE EXISTS (SELECT 1 FROM {_database.Leadership} WHERE leader_id = $3)
+            WITH held AS ({Renew} AND EXISTS (SELECT 1 FROM {_database.Log} WHERE index = $2 AND leader_id = $3) RETURNING 1),
+                retired AS (DELETE FROM {_database.Snapshots} WHERE index < (SELECT max(index) FROM {_database.Snapshots}) AND EXISTS (SELECT 1 FROM held))
+            INSERT INTO {_database.Snapshots} (index, leader_id, chunks, segment) SELECT $2, $3, $4, $5 FROM held
             """,
             [_token, index, (long)leaderId, count, segment]);
         if (stored == 0)
         {
-            throw new InvalidOperationException("the leader changed while the snapshot was written");
+            throw new InvalidOperationException("the log no longer contains its last record, or another member has taken over");
         }
-
-        Execute($"DELETE FROM {_database.Snapshots} WHERE index < {OldestRetained}", []);
     }
 
     /// <summary>Stores the state before the first record; returns false if the log has already started.</summary>

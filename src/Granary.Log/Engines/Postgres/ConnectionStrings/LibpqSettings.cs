@@ -31,10 +31,12 @@ internal static class LibpqSettings
         ["sslnegotiation"] = "SSL Negotiation",
         ["gssencmode"] = "GSS Encryption Mode",
         ["channel_binding"] = "Channel Binding",
-        ["require_auth"] = "Require Auth",
     };
 
-    private static readonly string[] Combined = ["host", "hostaddr", "port", "service", "ssl", "requiressl", "sslrootcert", "ssl_min_protocol_version", "target_session_attrs"];
+    private static readonly string[] Combined = ["host", "hostaddr", "port", "service", "ssl", "requiressl", "sslrootcert", "ssl_min_protocol_version", "target_session_attrs", "require_auth"];
+
+    // Npgsql accepts these only in its own capitalization.
+    private static readonly string[] AuthenticationMethods = ["Password", "MD5", "GSS", "SSPI", "ScramSHA256", "None"];
 
     // Tuning that Granary decides itself. The last two are hints that hosting providers add to their URIs.
     private static readonly string[] Ignored =
@@ -71,6 +73,11 @@ internal static class LibpqSettings
                 else if (Choices.TryGetValue(keyword, out name))
                 {
                     settings[name] = value.Replace("-", "", StringComparison.Ordinal);
+                }
+                else if (keyword == "require_auth")
+                {
+                    settings.RequireAuth = AuthenticationMethods.Aggregate(
+                        value.Replace("-", "", StringComparison.Ordinal), static (methods, method) => methods.Replace(method, method, StringComparison.OrdinalIgnoreCase));
                 }
             }
             catch (ArgumentException)

@@ -23,9 +23,9 @@ internal static partial class LibpqSyntax
         if (at >= 0)
         {
             var credentials = rest[..at].Split(':', 2);
-            if (credentials[0].AsSpan().ContainsAny('/', '?'))
+            if (Uri.UnescapeDataString(credentials[0]).Contains(':', StringComparison.Ordinal) || credentials[0].AsSpan().ContainsAny('/', '?') || Parameter().IsMatch(rest[..at]))
             {
-                throw new FormatException("the URI has an @ outside its user and password: write it as %40");
+                throw new FormatException("the user and password of the URI are ambiguous: percent-encode each of them separately, and any other @ as %40");
             }
 
             Set("user", credentials[0]);
@@ -109,6 +109,9 @@ internal static partial class LibpqSyntax
 
     [GeneratedRegex("^(jdbc:)?postgres(ql)?://", RegexOptions.IgnoreCase)]
     private static partial Regex Scheme();
+
+    [GeneratedRegex(@"[?&]\w+=")]
+    private static partial Regex Parameter();
 
     [GeneratedRegex(@"\?([a-z_]+)=")]
     private static partial Regex QueryStart();

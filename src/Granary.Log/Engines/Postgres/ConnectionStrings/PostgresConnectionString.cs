@@ -55,7 +55,9 @@ public static partial class PostgresConnectionString
     }
 
     private static NpgsqlConnectionStringBuilder FromLibpq(Dictionary<string, string> settings, IDictionary environment) =>
-        Validated(LibpqSettings.ToNpgsql(LibpqDefaults.Complete(settings, environment)));
+        settings.Any(static setting => setting.Key is not ("password" or "sslpassword") && NextSetting().IsMatch(setting.Value))
+            ? throw new FormatException("libpq's keywords are separated by spaces, not by semicolons or commas")
+            : Validated(LibpqSettings.ToNpgsql(LibpqDefaults.Complete(settings, environment)));
 
     private static NpgsqlConnectionStringBuilder FromNpgsql(string text, IDictionary environment)
     {
@@ -110,6 +112,9 @@ public static partial class PostgresConnectionString
 
     private static bool IsHost(string host) =>
         host.StartsWith('@') || Path.IsPathRooted(host) ? !host.Contains('=', StringComparison.Ordinal) : HostAndPort().IsMatch(host) || IPAddress.TryParse(host, out _);
+
+    [GeneratedRegex(@"[;,]\s*\w+=")]
+    private static partial Regex NextSetting();
 
     [GeneratedRegex(@"^([\w.-]+|\[[\w:.%]+\])(:[0-9]{1,5})?$")]
     private static partial Regex HostAndPort();
