@@ -3,7 +3,7 @@
 # connection string the file is for its owner alone: chmod 600.
 name: one
 engine: postgres
-postgres: Host=db-1.example,db-2.example;Database=granary;Username=granary;Password=change-me;SSL Mode=VerifyFull
+postgres: postgresql://granary:change-me@db-1.example,db-2.example/granary?sslmode=verify-full
 data-dir: /var/lib/granary
 listen-client-urls: http://0.0.0.0:2379
 advertise-client-urls: http://granary-1.example:2379
@@ -13,7 +13,7 @@ listen-peer-urls: https://0.0.0.0:2380
 initial-advertise-peer-urls: https://granary-1.example:2380
 peer-auto-tls: true
 
-quota-backend-bytes: 8589934592
+quota-backend-bytes: 8GiB
 log-format: json
 
 # Milliseconds of silence after which another process leads.
