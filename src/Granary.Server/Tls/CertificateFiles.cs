@@ -80,7 +80,7 @@ internal sealed record CertificateFiles(SslStreamCertificateContext Server, X509
             return OperatingSystem.IsWindows() ? X509CertificateLoader.LoadPkcs12(own.Export(X509ContentType.Pkcs12), password: null) : own;
         }
 
-        if (chain.Index().Skip(1).FirstOrDefault(other => TryCombine(other.Item, key) is not null) is (> 0 and var index, _))
+        if (chain.ToList().FindIndex(other => TryCombine(other, key) is not null) is > 0 and var index)
         {
             throw new FormatException($"the chain is in the wrong order: the key belongs to certificate number {index + 1}, which must come first, followed by its issuers");
         }
