@@ -77,7 +77,7 @@ public sealed partial class SettingsTests : IDisposable
     [Fact]
     public async Task The_reference_says_of_each_flag_what_becomes_of_it()
     {
-        var page = (await File.ReadAllTextAsync(Path.Combine(Repository.Root, "silo-config", "flags.md"), Stop)).Split("## etcd's flags");
+        var page = (await File.ReadAllTextAsync(Path.Combine(Repository.Root, "docs", "reference", "flags.md"), Stop)).Split("## etcd's flags");
         foreach (var own in Flags.Effective.Where(static flag => flag.IsOwn))
         {
             Assert.Contains($"`--{own.Name}`", page[0], StringComparison.Ordinal);
