@@ -41,11 +41,15 @@ public sealed class GranaryDistributedLockHandle : IDistributedSynchronizationHa
     }
 
     /// <summary>Gives it back. Blocks this thread until that is done: rather use <see cref="DisposeAsync"/>.</summary>
-    public void Dispose() => GranaryDistributedLock.Blocking(async () =>
+    public void Dispose()
     {
-        await DisposeAsync().ConfigureAwait(false);
-        return true;
-    });
+        GC.SuppressFinalize(this);
+        GranaryDistributedLock.Blocking(async () =>
+        {
+            await DisposeAsync().ConfigureAwait(false);
+            return true;
+        });
+    }
 
     /// <summary>Gives it back.</summary>
     public async ValueTask DisposeAsync()
