@@ -47,18 +47,18 @@ public sealed class GranaryClientOptions
         {
             if (!Uri.TryCreate(endpoint, UriKind.Absolute, out var address) || (address.Scheme != Uri.UriSchemeHttp && address.Scheme != Uri.UriSchemeHttps))
             {
-                throw new ArgumentException($"{nameof(Endpoints)} has '{endpoint}': an address is http://HOST:PORT or https://HOST:PORT.");
+                throw new ArgumentException($"{nameof(Endpoints)} contains the invalid address '{endpoint}': use http://HOST:PORT or https://HOST:PORT.");
             }
         }
 
         if ((UserName is null) != (Password is null))
         {
-            throw new ArgumentException($"{nameof(UserName)} and {nameof(Password)} go together: one of them is missing.");
+            throw new ArgumentException($"{nameof(UserName)} and {nameof(Password)} must be set together, but one of them is missing.");
         }
 
         if (CallTimeout <= TimeSpan.Zero || CallTimeout > LongestTimeout)
         {
-            throw new ArgumentException($"{nameof(CallTimeout)} is {CallTimeout}: it must be more than zero, and at most {LongestTimeout}.");
+            throw new ArgumentException($"{nameof(CallTimeout)} is {CallTimeout}: it must be greater than zero and at most {LongestTimeout}.");
         }
     }
 }

@@ -8,7 +8,7 @@ public sealed class LeaseLostException : GranaryException
     /// <summary>Creates the exception.</summary>
     /// <param name="leaseId">The ID of the lease.</param>
     public LeaseLostException(long leaseId)
-        : base($"The lease {leaseId:x} has ended, or could not be renewed in time.", StatusCode.NotFound, mayHaveHappened: false) => SetNumber(nameof(LeaseId), leaseId);
+        : base($"The lease {leaseId:x} expired, was revoked or could not be renewed in time.", StatusCode.NotFound, mayHaveHappened: false) => SetNumber(nameof(LeaseId), leaseId);
 
     /// <summary>The ID of the lease.</summary>
     public long LeaseId => GetNumber(nameof(LeaseId));

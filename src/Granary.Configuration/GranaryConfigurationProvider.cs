@@ -78,8 +78,8 @@ internal sealed class GranaryConfigurationProvider(GranaryConfigurationSource so
                 // Nobody disposes of what was not built.
                 await _client.DisposeAsync().ConfigureAwait(false);
                 throw new InvalidOperationException(
-                    $"The configuration below '{_prefix}' could not be read from {string.Join(", ", source.Client.Endpoints)}: {exception.Message}"
-                    + $" Start the servers, or set {nameof(source.IsOptional)} to start without.",
+                    $"The configuration under '{_prefix}' could not be read from {string.Join(", ", source.Client.Endpoints)}: {exception.Message}"
+                    + $" Start the servers, or set {nameof(source.IsOptional)} to start without this configuration.",
                     exception);
             }
         }

@@ -35,7 +35,7 @@ internal sealed class CommitQueueAdapter(string name, Replica replica, StreamId 
 
     public Task QueueMessageBatchAsync<T>(
         StreamId streamId, IEnumerable<T> events, StreamSequenceToken? token, Dictionary<string, object>? requestContext) =>
-        throw new NotSupportedException("The stream of commits is read only: write through the key range grains.");
+        throw new NotSupportedException("The commit stream is read-only: write through the key range grains.");
 
     public IEnumerable<QueueId> GetAllQueues() => [Queue];
 

@@ -121,7 +121,7 @@ public sealed class FullDiskTests
             }
         });
         Assert.Equal(StatusCode.ResourceExhausted, refused.StatusCode);
-        Assert.Contains("room", refused.Status.Detail, StringComparison.Ordinal);
+        Assert.Contains("disk space", refused.Status.Detail, StringComparison.Ordinal);
         Assert.False(await IsRefused(server));
         Assert.DoesNotContain(Directory.GetFiles(server.DataDirectory), file => file.Contains("spool", StringComparison.Ordinal));
     }

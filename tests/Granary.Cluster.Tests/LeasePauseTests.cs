@@ -48,7 +48,7 @@ public sealed class LeasePauseTests
                 "the other one would have ended by now",
                 () => Task.FromResult(Stopwatch.GetElapsedTime(resumed) > TimeSpan.FromSeconds(TtlSeconds + 1)), Generous, Stop);
             Assert.Equal(1, (await kv.RangeAsync(new RangeRequest { Key = Key(1) }, cancellationToken: Stop)).Count);
-            Assert.Contains("stood still", server.Log, StringComparison.Ordinal);
+            Assert.Contains("was paused", server.Log, StringComparison.Ordinal);
         }
         finally
         {

@@ -7,7 +7,7 @@ namespace Granary.Console.Tests;
 [Trait(Tier.Name, Tier.Full)]
 public sealed class GrainDashboardAccessTests(Browser browser) : ConsoleTest(browser)
 {
-    private const string Refusal = "The dashboard is not open";
+    private const string Refusal = "Sign-in required";
 
     private static readonly HttpClient Http = new(new SocketsHttpHandler { UseCookies = false });
 

@@ -131,7 +131,7 @@ public sealed class ImplicitSubscriptionTests(BothServers servers)
             nameof(IGranarySubscriber), Assert.Throws<InvalidOperationException>(() => ImplicitSubscription.Of([typeof(NoSubscriber)], types, "s")).Message, StringComparison.Ordinal);
         foreach (var endless in new[] { typeof(OfAll), typeof(OfPlaces) })
         {
-            Assert.Contains("longer prefix", Assert.Throws<InvalidOperationException>(() => ImplicitSubscription.Of([endless], types, "s")).Message, StringComparison.Ordinal);
+            Assert.Contains("does not overlap", Assert.Throws<InvalidOperationException>(() => ImplicitSubscription.Of([endless], types, "s")).Message, StringComparison.Ordinal);
         }
 
         Assert.Empty(ImplicitSubscription.Of([typeof(CounterGrain)], types, "s"));

@@ -113,10 +113,10 @@ public sealed partial class AutoCompaction(
 
     private static partial class Log
     {
-        [LoggerMessage(1, LogLevel.Information, "Compacting to revision {Revision}, as --auto-compaction-retention says.")]
+        [LoggerMessage(1, LogLevel.Information, "Compacting to revision {Revision} according to --auto-compaction-retention.")]
         public static partial void Compacting(ILogger logger, long revision);
 
-        [LoggerMessage(2, LogLevel.Warning, "Could not compact to revision {Revision}; it is tried again: {Reason}")]
+        [LoggerMessage(2, LogLevel.Warning, "Automatic compaction to revision {Revision} failed and will be retried: {Reason}")]
         public static partial void Failed(ILogger logger, long revision, string reason);
     }
 }

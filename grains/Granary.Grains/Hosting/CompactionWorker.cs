@@ -137,10 +137,10 @@ public sealed partial class CompactionWorker(
         [LoggerMessage(1, LogLevel.Information, "Compacted to revision {Revision} in {Elapsed}.")]
         public static partial void Compacted(ILogger logger, long revision, TimeSpan elapsed);
 
-        [LoggerMessage(3, LogLevel.Warning, "The space of what was compacted could not all be given back: {Reason}")]
+        [LoggerMessage(3, LogLevel.Warning, "Could not reclaim all disk space after the compaction: {Reason}")]
         public static partial void NotReclaimed(ILogger logger, string reason);
 
-        [LoggerMessage(2, LogLevel.Error, "A compaction was left half-way; it goes on with the next one.")]
+        [LoggerMessage(2, LogLevel.Error, "A compaction failed before it finished; the next compaction will complete it.")]
         public static partial void Failed(ILogger logger, Exception exception);
     }
 }

@@ -14,19 +14,19 @@ public sealed class KeyRangeMetrics
     public KeyRangeMetrics(IMeterFactory meters)
     {
         var meter = meters.Create(MeterName);
-        Queued = meter.CreateUpDownCounter<int>("granary.writes.queued", description: "Writes that wait for their batch.");
-        Dropped = meter.CreateCounter<int>("granary.writes.dropped", description: "Cancelled writes that were taken from the queue unevaluated.");
-        Cancelled = meter.CreateCounter<int>("granary.writes.cancelled", description: "Writes whose caller left while they waited.");
-        Refused = meter.CreateCounter<int>("granary.batches.refused", description: "Batches that the log refused and that were evaluated anew.");
-        BatchRequests = meter.CreateHistogram<int>("granary.batch.requests", description: "Requests that one batch was made of.");
-        Evaluation = meter.CreateHistogram<double>("granary.batch.evaluation.duration", "s", "Time to decide all requests of a batch.");
-        Commit = meter.CreateHistogram<double>("granary.batch.commit.duration", "s", "Time from a decided batch to its commit, waiting for others included.");
-        _ranges = meter.CreateCounter<long>("granary.ranges", description: "Range requests that were answered.");
-        Txns = meter.CreateCounter<long>("granary.txns", description: "Txns that were answered, those that only read included.");
+        Queued = meter.CreateUpDownCounter<int>("granary.writes.queued", description: "Writes waiting for their batch.");
+        Dropped = meter.CreateCounter<int>("granary.writes.dropped", description: "Canceled writes removed from the queue before evaluation.");
+        Cancelled = meter.CreateCounter<int>("granary.writes.cancelled", description: "Writes canceled by their caller while waiting.");
+        Refused = meter.CreateCounter<int>("granary.batches.refused", description: "Batches that conflicted in the commit log and were re-evaluated.");
+        BatchRequests = meter.CreateHistogram<int>("granary.batch.requests", description: "Requests per batch.");
+        Evaluation = meter.CreateHistogram<double>("granary.batch.evaluation.duration", "s", "Time to evaluate all requests of a batch.");
+        Commit = meter.CreateHistogram<double>("granary.batch.commit.duration", "s", "Time from the evaluation of a batch to its commit, including queueing.");
+        _ranges = meter.CreateCounter<long>("granary.ranges", description: "Range requests served.");
+        Txns = meter.CreateCounter<long>("granary.txns", description: "Transactions served, including read-only ones.");
         _range = meter.CreateHistogram<double>("granary.range.duration", "s", "Time to read a range.");
-        ActiveScans = meter.CreateUpDownCounter<int>("granary.scans.active", description: "Scans of more than one step that run, or wait for their turn.");
-        AbandonedScans = meter.CreateCounter<int>("granary.scans.abandoned", description: "Scans that were left because their caller had gone.");
-        ActiveCalls = meter.CreateUpDownCounter<int>("granary.grain.calls.active", description: "Calls that key range grains are serving.");
+        ActiveScans = meter.CreateUpDownCounter<int>("granary.scans.active", description: "Multi-step scans that are running or queued.");
+        AbandonedScans = meter.CreateCounter<int>("granary.scans.abandoned", description: "Scans abandoned because their caller canceled.");
+        ActiveCalls = meter.CreateUpDownCounter<int>("granary.grain.calls.active", description: "Calls in progress in key range grains.");
     }
 
     internal UpDownCounter<int> Queued { get; }

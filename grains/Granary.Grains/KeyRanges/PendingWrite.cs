@@ -37,7 +37,7 @@ internal sealed class PendingWrite : IDisposable
         _share = share;
         _metrics = metrics;
         _request = request;
-        _caller = caller ?? throw new ArgumentNullException(nameof(caller), "A write needs to say on whose behalf it is made.");
+        _caller = caller ?? throw new ArgumentNullException(nameof(caller), "A write must specify its caller.");
         SizeBytes = sizeBytes;
         Trace = trace;
         _cancellationToken = cancellationToken;

@@ -318,10 +318,10 @@ internal sealed partial class LeaseGrain(
 
     private static partial class Log
     {
-        [LoggerMessage(2, LogLevel.Warning, "The server stood still or did not reach the log for {Paused}, and could renew no lease: {Leases} leases live longer by that.")]
+        [LoggerMessage(2, LogLevel.Warning, "The server was paused or could not reach the log for {Paused}, so clients could not renew leases; extending {Leases} leases by that time.")]
         public static partial void Paused(ILogger logger, TimeSpan paused, int leases);
 
-        [LoggerMessage(1, LogLevel.Warning, "Lease {Lease:x} has expired and could not be revoked; it is tried again and again: {Reason}")]
+        [LoggerMessage(1, LogLevel.Warning, "Cannot revoke expired lease {Lease:x}; retrying until it succeeds: {Reason}")]
         public static partial void NotRevoked(ILogger logger, long lease, string reason);
     }
 }

@@ -9,15 +9,15 @@ public sealed class LeaseMetrics
     public LeaseMetrics(IMeterFactory meters)
     {
         var meter = meters.Create(KeyRangeMetrics.MeterName);
-        Live = meter.CreateUpDownCounter<int>("granary.leases", description: "Leases whose time is running.");
-        Granted = meter.CreateCounter<int>("granary.leases.granted", description: "Leases that were granted.");
-        Ttl = meter.CreateHistogram<long>("granary.leases.ttl.seconds", description: "Times to live that were granted.");
-        Renewed = meter.CreateCounter<int>("granary.leases.renewed", description: "Leases that were kept alive.");
-        Revoked = meter.CreateCounter<int>("granary.leases.revoked", description: "Leases that clients revoked.");
-        Expired = meter.CreateCounter<int>("granary.leases.expired", description: "Leases that ran out.");
+        Live = meter.CreateUpDownCounter<int>("granary.leases", description: "Active leases.");
+        Granted = meter.CreateCounter<int>("granary.leases.granted", description: "Leases granted.");
+        Ttl = meter.CreateHistogram<long>("granary.leases.ttl.seconds", description: "TTLs of granted leases, in seconds.");
+        Renewed = meter.CreateCounter<int>("granary.leases.renewed", description: "Lease renewals.");
+        Revoked = meter.CreateCounter<int>("granary.leases.revoked", description: "Leases revoked by clients.");
+        Expired = meter.CreateCounter<int>("granary.leases.expired", description: "Leases that expired.");
         Lateness = meter.CreateHistogram<double>(
             "granary.leases.expiry.lateness", "s", "Time from a lease's deadline until its keys were deleted.");
-        KeepAliveStreams = meter.CreateUpDownCounter<int>("granary.leases.keepalive.streams", description: "Streams on which clients keep leases alive.");
+        KeepAliveStreams = meter.CreateUpDownCounter<int>("granary.leases.keepalive.streams", description: "Open lease keep-alive streams.");
     }
 
     public UpDownCounter<int> KeepAliveStreams { get; }

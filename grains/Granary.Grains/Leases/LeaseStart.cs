@@ -42,7 +42,7 @@ internal sealed partial class LeaseStart(IGrainFactory grains, ILeadership leade
 
     private static partial class Log
     {
-        [LoggerMessage(1, LogLevel.Warning, "The leases could not be taken over; it is tried again.")]
+        [LoggerMessage(1, LogLevel.Warning, "The new leader could not start the lease timers; retrying.")]
         public static partial void Failed(ILogger logger, Exception exception);
     }
 }

@@ -51,7 +51,7 @@ internal sealed partial class CorruptionCheck(
         [LoggerMessage(1, LogLevel.Critical, "The replica of member {Member:x} differs from the others at revision {Revision}.")]
         public static partial void Differs(ILogger logger, ulong member, long revision);
 
-        [LoggerMessage(2, LogLevel.Warning, "The replicas could not be compared: {Reason}")]
+        [LoggerMessage(2, LogLevel.Warning, "The corruption check could not compare the replicas: {Reason}")]
         public static partial void Failed(ILogger logger, string reason);
     }
 }

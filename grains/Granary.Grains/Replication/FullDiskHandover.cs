@@ -51,10 +51,10 @@ internal sealed partial class FullDiskHandover(
 
     private static partial class Log
     {
-        [LoggerMessage(1, LogLevel.Warning, "The disk is full, so member {Member:x} is to lead, whose disk has room.")]
+        [LoggerMessage(1, LogLevel.Warning, "The disk is full; transferring leadership to member {Member:x}, which has free disk space.")]
         public static partial void HandsOver(ILogger logger, ulong member);
 
-        [LoggerMessage(2, LogLevel.Warning, "Member {Member:x} does not lead yet: {Reason}")]
+        [LoggerMessage(2, LogLevel.Warning, "Could not transfer leadership to member {Member:x}: {Reason}")]
         public static partial void Failed(ILogger logger, ulong member, string reason);
     }
 }

@@ -41,7 +41,7 @@ public sealed partial class ReplicaComparison(
 
     private static partial class Log
     {
-        [LoggerMessage(1, LogLevel.Warning, "{Missing} of {Asked} replicas could not be compared at revision {Revision}: they did not answer in time, or had compacted it.")]
+        [LoggerMessage(1, LogLevel.Warning, "{Missing} of {Asked} replicas could not be compared at revision {Revision}: they did not respond in time or had compacted that revision.")]
         public static partial void Missing(ILogger logger, int missing, int asked, long revision);
     }
 }

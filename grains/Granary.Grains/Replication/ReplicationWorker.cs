@@ -57,7 +57,7 @@ internal sealed partial class ReplicationWorker(IGrainFactory grains, ILeadershi
 
     private static partial class Log
     {
-        [LoggerMessage(1, LogLevel.Debug, "The leader tells no news, so they are read from the database: {Reason}")]
+        [LoggerMessage(1, LogLevel.Debug, "Cannot fetch log records from the leader; reading them from PostgreSQL: {Reason}")]
         public static partial void Failed(ILogger logger, string reason);
     }
 }

@@ -213,13 +213,13 @@ internal sealed partial class WatchHubGrain(
 
     private static partial class Log
     {
-        [LoggerMessage(1, LogLevel.Warning, "The stream of commits reported an error; what is missing is read from history.")]
+        [LoggerMessage(1, LogLevel.Warning, "The commit stream reported an error; reading the missed revisions from history.")]
         public static partial void StreamFailed(ILogger logger, Exception exception);
 
-        [LoggerMessage(3, LogLevel.Warning, "The stream of commits stands still at revision {Position}, the store is at {Revision}: going on from history.")]
+        [LoggerMessage(3, LogLevel.Warning, "The commit stream is stalled at revision {Position} while the store is at {Revision}; resuming from history.")]
         public static partial void StreamStandsStill(ILogger logger, long position, long revision);
 
-        [LoggerMessage(2, LogLevel.Error, "Watchers that are behind could not be caught up; it is tried again.")]
+        [LoggerMessage(2, LogLevel.Error, "Could not catch up lagging watchers; retrying.")]
         public static partial void PassFailed(ILogger logger, Exception exception);
     }
 }

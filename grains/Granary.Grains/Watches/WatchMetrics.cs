@@ -9,16 +9,16 @@ public sealed class WatchMetrics
     public WatchMetrics(IMeterFactory meters)
     {
         var meter = meters.Create(KeyRangeMetrics.MeterName);
-        Streams = meter.CreateUpDownCounter<int>("granary.watch.streams", description: "Watch streams that are open.");
-        Watchers = meter.CreateUpDownCounter<int>("granary.watch.watchers", description: "Watchers, whatever their state.");
-        Behind = meter.CreateUpDownCounter<int>("granary.watch.watchers.behind", description: "Watchers that are not in the live group.");
-        Synced = meter.CreateUpDownCounter<int>("granary.watch.watchers.synced", description: "Watchers that get events as they are committed.");
-        Unsynced = meter.CreateUpDownCounter<int>("granary.watch.watchers.unsynced", description: "Watchers that are being caught up from history.");
-        Stalled = meter.CreateUpDownCounter<int>("granary.watch.watchers.stalled", description: "Watchers behind whose client does not read.");
-        Events = meter.CreateCounter<long>("granary.watch.events", description: "Events handed to watchers.");
-        FellBehind = meter.CreateCounter<int>("granary.watch.fell_behind", description: "Times that a watcher left the live group because its client did not read.");
-        Compacted = meter.CreateCounter<int>("granary.watch.compacted", description: "Watchers that were canceled because what they needed next was compacted.");
-        Gaps = meter.CreateCounter<long>("granary.watch.gaps", description: "Revisions that the stream did not deliver and that were read from history.");
+        Streams = meter.CreateUpDownCounter<int>("granary.watch.streams", description: "Open watch streams.");
+        Watchers = meter.CreateUpDownCounter<int>("granary.watch.watchers", description: "Watchers in any state.");
+        Behind = meter.CreateUpDownCounter<int>("granary.watch.watchers.behind", description: "Lagging watchers, whether catching up or stalled.");
+        Synced = meter.CreateUpDownCounter<int>("granary.watch.watchers.synced", description: "Watchers that receive events as they are committed.");
+        Unsynced = meter.CreateUpDownCounter<int>("granary.watch.watchers.unsynced", description: "Watchers that are catching up from history.");
+        Stalled = meter.CreateUpDownCounter<int>("granary.watch.watchers.stalled", description: "Lagging watchers whose client is not reading.");
+        Events = meter.CreateCounter<long>("granary.watch.events", description: "Events delivered to watchers.");
+        FellBehind = meter.CreateCounter<int>("granary.watch.fell_behind", description: "Times that a watcher started to lag because its client was not reading.");
+        Compacted = meter.CreateCounter<int>("granary.watch.compacted", description: "Watchers canceled because their next revision was compacted.");
+        Gaps = meter.CreateCounter<long>("granary.watch.gaps", description: "Revisions that the commit stream skipped and that were read from history.");
     }
 
     internal UpDownCounter<int> Streams { get; }

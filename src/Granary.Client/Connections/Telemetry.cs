@@ -14,11 +14,11 @@ internal static class Telemetry
     private static readonly Meter Meter = new(Name);
 
     private static readonly Histogram<double> Duration = Meter.CreateHistogram<double>(
-        "granary.client.call.duration", "s", "How long calls took, with all that they were tried again.");
+        "granary.client.call.duration", "s", "Duration of calls, including retries.");
 
-    private static readonly Counter<long> Retries = Meter.CreateCounter<long>("granary.client.retries", "{retry}", "Calls that were made once more.");
+    private static readonly Counter<long> Retries = Meter.CreateCounter<long>("granary.client.retries", "{retry}", "Call retries.");
 
-    private static readonly Counter<long> Resumptions = Meter.CreateCounter<long>("granary.client.watch.resumptions", "{resumption}", "Watches that have broken off and go on.");
+    private static readonly Counter<long> Resumptions = Meter.CreateCounter<long>("granary.client.watch.resumptions", "{resumption}", "Watches resumed after an interruption.");
 
     public static void Called(string method, TimeSpan elapsed, int attempts, StatusCode status)
     {

@@ -39,7 +39,7 @@ internal sealed class Tokens(string? user, string? password, Endpoints endpoints
 
             if (timeout <= TimeSpan.Zero)
             {
-                throw new RpcException(new Status(StatusCode.DeadlineExceeded, "There was no time left for a token."));
+                throw new RpcException(new Status(StatusCode.DeadlineExceeded, "The deadline expired before an auth token could be requested."));
             }
 
             getting = _getting ??= Observed(Get(endpoint, timeout));
@@ -51,7 +51,7 @@ internal sealed class Tokens(string? user, string? password, Endpoints endpoints
         }
         catch (TimeoutException exception)
         {
-            throw new RpcException(new Status(StatusCode.DeadlineExceeded, "No token was got in time.", exception));
+            throw new RpcException(new Status(StatusCode.DeadlineExceeded, "Timed out waiting for an auth token.", exception));
         }
     }
 

@@ -40,7 +40,7 @@ internal sealed class UnaryCalls(HttpMessageInvoker http, Uri address, TimeSpan 
         {
             // As if there had been no connection: it was not sent.
             throw new RpcException(
-                new Status(StatusCode.Unavailable, "There was no time left for the call.", new HttpRequestException(HttpRequestError.ConnectionError)));
+                new Status(StatusCode.Unavailable, "The deadline expired before the request was sent.", new HttpRequestException(HttpRequestError.ConnectionError)));
         }
 
         using var ending = _ends.Begin(timeout, connectTimeout, cancellationToken);
@@ -65,18 +65,18 @@ internal sealed class UnaryCalls(HttpMessageInvoker http, Uri address, TimeSpan 
 
             var status = UnaryStatus.Of(response);
             return status.StatusCode != StatusCode.OK ? throw new RpcException(status)
-                : answer ?? throw new RpcException(new Status(StatusCode.Unavailable, "The server has ended the call without an answer."));
+                : answer ?? throw new RpcException(new Status(StatusCode.Unavailable, "The server ended the call without a response."));
         }
         catch (Exception exception) when (exception is OperationCanceledException or HttpRequestException or IOException or SocketException or ObjectDisposedException)
         {
             ObjectDisposedException.ThrowIf(_ends.IsClosing && !cancellationToken.IsCancellationRequested, typeof(GranaryClient));
             throw new RpcException(
-                cancellationToken.IsCancellationRequested ? new Status(StatusCode.Cancelled, "The call was given up.")
+                cancellationToken.IsCancellationRequested ? new Status(StatusCode.Cancelled, "The call was canceled.")
                 : ending.Token.IsCancellationRequested && content?.IsBegun == true ? new Status(
-                    StatusCode.DeadlineExceeded, string.Create(CultureInfo.InvariantCulture, $"There was no answer within {timeout.TotalSeconds:0.###} s."))
+                    StatusCode.DeadlineExceeded, string.Create(CultureInfo.InvariantCulture, $"The server did not respond within {timeout.TotalSeconds:0.###} s."))
                 : ending.Token.IsCancellationRequested ? new Status(
-                    StatusCode.Unavailable, "The server takes no connection.", new HttpRequestException(HttpRequestError.ConnectionError))
-                : new Status(StatusCode.Unavailable, Failures.IsConnectTimeout(exception) ? "The server takes no connection." : exception.Message, exception));
+                    StatusCode.Unavailable, "Timed out connecting to the server.", new HttpRequestException(HttpRequestError.ConnectionError))
+                : new Status(StatusCode.Unavailable, Failures.IsConnectTimeout(exception) ? "Timed out connecting to the server." : exception.Message, exception));
         }
     }
 

@@ -52,12 +52,12 @@ internal static class UnaryFrame
     {
         if (bytes.Length < HeadBytes || Wanted(bytes) != bytes.Length)
         {
-            throw Unreadable("its body is not one message");
+            throw Unreadable("its body is not exactly one message");
         }
 
         if (bytes[0] != 0)
         {
-            throw Unreadable("it is compressed, which was not asked for");
+            throw Unreadable("it is compressed, but the client did not request compression");
         }
 
         try
@@ -79,7 +79,7 @@ internal static class UnaryFrame
         var wanted = Wanted(buffer) + 1L;
         if (wanted <= buffer.Length || buffer.Length == Array.MaxLength)
         {
-            throw Unreadable("its body is not one message");
+            throw Unreadable("its body is not exactly one message");
         }
 
         var grown = ArrayPool<byte>.Shared.Rent((int)Math.Min(Math.Min(wanted, Array.MaxLength), buffer.Length * (long)Growth));
@@ -88,5 +88,5 @@ internal static class UnaryFrame
         return grown;
     }
 
-    private static RpcException Unreadable(string why) => new(new Status(StatusCode.Internal, $"The answer cannot be read: {why}."));
+    private static RpcException Unreadable(string why) => new(new Status(StatusCode.Internal, $"Cannot parse the response: {why}."));
 }

@@ -26,7 +26,7 @@ internal static class UnaryStatus
             headers = response.Headers.NonValidated;
             if (!headers.TryGetValues("grpc-status", out values))
             {
-                return new Status(StatusCode.Unavailable, "The answer has no status: it has been cut off.");
+                return new Status(StatusCode.Unavailable, "The response was truncated: it has no gRPC status.");
             }
         }
 
@@ -48,7 +48,7 @@ internal static class UnaryStatus
             HttpStatusCode.TooManyRequests or HttpStatusCode.BadGateway or HttpStatusCode.ServiceUnavailable or HttpStatusCode.GatewayTimeout => StatusCode.Unavailable,
             _ => StatusCode.Unknown,
         },
-        $"The server's answer is not gRPC: HTTP status {(int)response.StatusCode}.");
+        $"The server's response is not gRPC: HTTP status {(int)response.StatusCode}.");
 
     /// <summary>A timeout, rounded up: in milliseconds, or in seconds where those are too many.</summary>
     public static string Timeout(TimeSpan timeout)

@@ -117,7 +117,7 @@ internal static class WatchCalls
             }
         }
 
-        return new WatchEvent { IsDeletion = isDeletion, KeyValue = pair ?? throw new IOException("The answer cannot be read: an event has no key."), Previous = previous };
+        return new WatchEvent { IsDeletion = isDeletion, KeyValue = pair ?? throw new IOException("Cannot parse the response: an event has no key."), Previous = previous };
     }
 
     private static KeyValue Pair(ReadOnlySpan<byte> pair)

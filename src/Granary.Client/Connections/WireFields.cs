@@ -78,5 +78,5 @@ internal ref struct WireFields(ReadOnlySpan<byte> message)
         return taken;
     }
 
-    private static IOException Unreadable() => new("The answer cannot be read: it is no protobuf message.");
+    private static IOException Unreadable() => new("Cannot parse the response: it is not a valid protobuf message.");
 }

@@ -34,7 +34,7 @@ public readonly struct KeyRange : IEquatable<KeyRange>
     /// <summary>One key.</summary>
     /// <exception cref="ArgumentException">It is empty: there is no such key.</exception>
     public static KeyRange Of(Bytes key) =>
-        key.IsEmpty ? throw new ArgumentException("A key is not empty.", nameof(key)) : new KeyRange(key, default);
+        key.IsEmpty ? throw new ArgumentException("The key must not be empty.", nameof(key)) : new KeyRange(key, default);
 
     /// <summary>All keys that begin with these bytes; with none, every key.</summary>
     public static KeyRange Prefix(Bytes prefix)
@@ -58,7 +58,7 @@ public readonly struct KeyRange : IEquatable<KeyRange>
     public static KeyRange Between(Bytes from, Bytes before) =>
         from.Span.SequenceCompareTo(before.Span) < 0 && before != Zero
             ? new KeyRange(from.IsEmpty ? Zero : from, before)
-            : throw new ArgumentException($"There is no key from '{from}' on and before '{before}'.", nameof(before));
+            : throw new ArgumentException($"The range is empty: '{from}' must sort before '{before}'.", nameof(before));
 
     /// <inheritdoc/>
     public bool Equals(KeyRange other) => Key == other.Key && End == other.End;

@@ -231,7 +231,7 @@ public sealed partial class CommitLog : ICommitLog, IDisposable
 
     private static partial class Log
     {
-        [LoggerMessage(1, LogLevel.Critical, "The commit log failed: nothing can be written any more.")]
+        [LoggerMessage(1, LogLevel.Critical, "The commit log failed; the server cannot accept any more writes.")]
         public static partial void Failed(ILogger logger, Exception exception);
 
         [LoggerMessage(4, LogLevel.Warning, "Leadership was lost: the outcome of {Count} records is unknown.")]

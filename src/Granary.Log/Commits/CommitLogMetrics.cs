@@ -14,20 +14,20 @@ public sealed class CommitLogMetrics
     {
         var meter = meters.Create(Name);
         Write = meter.CreateHistogram<double>(
-            "granary.log.write.duration", "s", "Time to give a group of records their places and stage them.");
+            "granary.log.write.duration", "s", "Time to assign log indexes to a group of records and stage them.");
         Flush = meter.CreateHistogram<double>(
             "granary.log.flush.duration", "s", "Time to make one group of records durable.");
         Apply = meter.CreateHistogram<double>(
             "granary.log.apply.duration", "s", "Time to apply one group of records to the replica and make it visible.");
         GroupCommits = meter.CreateHistogram<int>(
             "granary.log.group.commits", description: "Commits that shared one flush.");
-        Bytes = meter.CreateCounter<long>("granary.log.bytes", "By", "Bytes of records that went into the log.");
+        Bytes = meter.CreateCounter<long>("granary.log.bytes", "By", "Bytes of records appended to the log.");
         SlowGroups = meter.CreateCounter<int>(
             "granary.log.groups.slow", description: "Groups that took longer than --warning-apply-duration to be durable and applied.");
         FailedRecords = meter.CreateCounter<int>(
-            "granary.log.records.failed", description: "Records that were not written, or nobody knows.");
+            "granary.log.records.failed", description: "Records that were not written or whose outcome is unknown.");
         Pending = meter.CreateUpDownCounter<int>(
-            "granary.log.records.pending", description: "Records that wait for their group, or for its flush.");
+            "granary.log.records.pending", description: "Records waiting for a group commit or its flush.");
     }
 
     internal Histogram<double> Write { get; }

@@ -20,7 +20,7 @@ public static class DiskRoomText
     public static string? Shortage(this DiskRoom room) => room switch
     {
         DiskRoom.Writes => null,
-        DiskRoom.Deletions => "The disk is full but for what is kept for deletions and compactions.",
-        _ => "The disk is full but for what is kept for compactions.",
+        DiskRoom.Deletions => "The disk is full, except for the space reserved for deletions and compactions.",
+        _ => "The disk is full, except for the space reserved for compactions.",
     };
 }

@@ -168,7 +168,7 @@ public sealed partial class Follower(Replica replica, ILogger logger, Cancellati
 
     private static partial class Log
     {
-        [LoggerMessage(1, LogLevel.Error, "This server falls behind until there is space: {Reason}")]
+        [LoggerMessage(1, LogLevel.Error, "This follower cannot apply log records and will lag until disk space is freed: {Reason}")]
         public static partial void Full(ILogger logger, string reason);
     }
 }

@@ -51,7 +51,7 @@ internal sealed partial class LogRoom(IRecordLog records, ReplicaFlush replicaFl
 
     private static partial class Log
     {
-        [LoggerMessage(2, LogLevel.Error, "Writes are refused until there is space: {Reason}")]
+        [LoggerMessage(2, LogLevel.Error, "Rejecting writes until disk space is freed: {Reason}")]
         public static partial void Full(ILogger logger, string reason);
     }
 }

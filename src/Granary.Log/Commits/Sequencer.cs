@@ -78,7 +78,7 @@ internal sealed class Sequencer(ReplicaState state)
                 return new CommitsRecord(first, batch.Evaluation.Commits, batch.Evaluation.LeaseChanges);
 
             default:
-                throw new InvalidOperationException($"{pending.GetType().Name} has no place in the log.");
+                throw new InvalidOperationException($"{pending.GetType().Name} is not a supported log record type.");
         }
     }
 

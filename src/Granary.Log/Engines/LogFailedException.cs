@@ -4,5 +4,5 @@ namespace Granary.Log.Engines;
 public sealed class LogFailedException(string place, Exception inner)
     : Exception(
         $"Writing the log in {place} failed: {inner.Message} " +
-        "Whether the last records are durable is unknown until the log is opened anew.",
+        "Whether the last records are durable is unknown until the log is reopened.",
         inner);

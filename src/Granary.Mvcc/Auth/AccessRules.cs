@@ -56,7 +56,7 @@ public static class AccessRules
             DeleteRangeRequest delete => access.Write(delete.Key, delete.RangeEnd) ?? (delete.PrevKv ? access.Read(delete.Key, delete.RangeEnd) : null),
             TxnRequest txn => Check(txn),
             LeaseRevokeRequest revoke => CheckLease(revoke.ID),
-            _ => throw new ArgumentException($"{request.Descriptor.Name} needs no right to keys.", nameof(request)),
+            _ => throw new ArgumentException($"{request.Descriptor.Name} requires no key permissions.", nameof(request)),
         };
 
         private EtcdError? Check(PutRequest put) =>

@@ -33,7 +33,7 @@ public static class AuthRules
             AuthRoleDeleteRequest delete => DeleteRole(state, delete),
             AuthRoleGrantPermissionRequest grant => GrantPermission(state, grant),
             AuthRoleRevokePermissionRequest revoke => RevokePermission(state, revoke),
-            _ => throw new ArgumentException($"{request.Descriptor.Name} changes no user or role.", nameof(request)),
+            _ => throw new ArgumentException($"{request.Descriptor.Name} does not change a user or role.", nameof(request)),
         };
     }
 

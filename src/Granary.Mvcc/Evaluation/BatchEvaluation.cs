@@ -80,7 +80,7 @@ public sealed class BatchEvaluation
             DeleteRangeRequest delete => DeleteRange(delete, cancellationToken),
             LeaseGrantRequest grant => Grant(grant),
             LeaseRevokeRequest revoke => Revoke(revoke, cancellationToken),
-            _ => throw new ArgumentException($"{request.Descriptor.Name} is no write.", nameof(request)),
+            _ => throw new ArgumentException($"{request.Descriptor.Name} is not a write request.", nameof(request)),
         };
     }
 
@@ -148,7 +148,7 @@ public sealed class BatchEvaluation
 
         if (ReliesOnFirstRevision)
         {
-            throw new InvalidOperationException("A batch that relies on its first revision was given another one.");
+            throw new InvalidOperationException("A batch that depends on its first revision was assigned a different one.");
         }
 
         var shift = new RevisionShift(_batch.View.Committed.Revision, distance);

@@ -75,7 +75,7 @@ internal sealed class RevisionShift(long committed, long distance)
                 Move(revoke.Header);
                 break;
             default:
-                throw new ArgumentException($"{response.Descriptor.Name} is no answer to a write.", nameof(response));
+                throw new ArgumentException($"{response.Descriptor.Name} is not a write response.", nameof(response));
         }
     }
 

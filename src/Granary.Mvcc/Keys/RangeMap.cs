@@ -17,7 +17,7 @@ public sealed class RangeMap
     {
         if (ranges.Count == 0 || !ranges[0].Start.IsEmpty)
         {
-            throw new ArgumentException("A range map starts at the empty key.", nameof(ranges));
+            throw new ArgumentException("A range map must start at the empty key.", nameof(ranges));
         }
 
         Version = version;
@@ -27,7 +27,7 @@ public sealed class RangeMap
         {
             if (i > 0 && KeyRange.Compare(ranges[i - 1].Start, ranges[i].Start) >= 0)
             {
-                throw new ArgumentException("The starts of a range map rise.", nameof(ranges));
+                throw new ArgumentException("The start keys of a range map must be in ascending order.", nameof(ranges));
             }
 
             (_ids[i], _starts[i]) = ranges[i];

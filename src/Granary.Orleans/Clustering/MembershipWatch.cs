@@ -62,6 +62,6 @@ internal sealed partial class MembershipWatch(
         }
     }
 
-    [LoggerMessage(1, LogLevel.Warning, "The membership is not watched for a moment.")]
+    [LoggerMessage(1, LogLevel.Warning, "The watch on the membership table failed; retrying.")]
     private static partial void LogBrokenOff(ILogger logger, Exception exception);
 }

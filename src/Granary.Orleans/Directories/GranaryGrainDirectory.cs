@@ -151,7 +151,7 @@ internal sealed partial class GranaryGrainDirectory(
 
     private string OfSilo(SiloAddress silo) => $"{_prefix}silos/{silo.ToParsableString()}/";
 
-    [LoggerMessage(1, LogLevel.Warning, "What {Silo} has carried is not all forgotten yet.")]
+    [LoggerMessage(1, LogLevel.Warning, "Could not remove all grain registrations of silo {Silo}.")]
     private static partial void LogLeft(ILogger logger, SiloAddress silo, Exception exception);
 
     /// <summary>What the store keeps of an address, as JSON that people can read.</summary>

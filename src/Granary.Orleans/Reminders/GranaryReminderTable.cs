@@ -104,7 +104,7 @@ internal sealed class GranaryReminderTable(IGranaryClient client, IOptions<Clust
                 Period = row.Period,
                 ETag = ETags.Of(pair.ModRevision),
             }
-            : throw new FormatException($"The key {pair.Key} is none of a reminder.");
+            : throw new FormatException($"The key {pair.Key} is not a valid reminder key.");
     }
 
     private string Key(GrainId grain, string name) => Prefix(grain) + Uri.EscapeDataString(name);

@@ -77,7 +77,7 @@ internal sealed class GranaryGrainStorage(
         if (count > MaxPieces)
         {
             throw new ArgumentException(
-                $"The state of {keys.State} takes {value.Length} bytes: {MaxPieces} pieces of {nameof(GranaryGrainStorageOptions.PieceBytes)} ({options.PieceBytes}) are the most that is kept.");
+                $"The state of {keys.State} has {value.Length} bytes, which exceeds the limit of {MaxPieces} chunks of {nameof(GranaryGrainStorageOptions.PieceBytes)} ({options.PieceBytes}) bytes each.");
         }
 
         var pieces = new Pieces(Guid.NewGuid(), value.Length);
@@ -119,7 +119,7 @@ internal sealed class GranaryGrainStorage(
         if (!replaced.HasSucceeded)
         {
             var stored = replaced.Results[0].Range!.KeyValues is [var state] ? ETags.Of(state.ModRevision) : null;
-            throw new InconsistentStateException($"The state of {keys.State} was changed by somebody else.", stored, etag);
+            throw new InconsistentStateException($"The state of {keys.State} was changed by another writer.", stored, etag);
         }
 
         return replaced.Revision;
@@ -135,7 +135,7 @@ internal sealed class GranaryGrainStorage(
 
         return joined.Length == pieces.Bytes
             ? joined.GetBuffer().AsMemory(0, pieces.Bytes)
-            : throw new InvalidOperationException($"Below {Prefix(pieces)} there are {joined.Length} bytes of a state of {pieces.Bytes}: somebody has changed them.");
+            : throw new InvalidOperationException($"The chunks under {Prefix(pieces)} contain {joined.Length} bytes instead of {pieces.Bytes}: they were modified outside this provider.");
     }
 
     private (string State, string Pieces) Keys(string stateName, GrainId grainId)
@@ -152,7 +152,7 @@ internal sealed class GranaryGrainStorage(
         /// <exception cref="FormatException">It is none of ours.</exception>
         public static Pieces Parse(Bytes value) => value.ToString().Split(' ') is [var id, var bytes]
             ? new Pieces(Guid.Parse(id), int.Parse(bytes, CultureInfo.InvariantCulture))
-            : throw new FormatException($"'{value}' does not say which pieces a state is kept in.");
+            : throw new FormatException($"'{value}' is not a valid reference to the chunks of a grain state.");
 
         public override string ToString() => string.Create(CultureInfo.InvariantCulture, $"{Id:N} {Bytes}");
     }

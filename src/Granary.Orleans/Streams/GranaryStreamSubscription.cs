@@ -118,7 +118,7 @@ internal sealed partial class GranaryStreamSubscription : IDisposable
 
     private static partial class Log
     {
-        [LoggerMessage(1, LogLevel.Warning, "A grain has not taken what its stream told it; it is told the same again in {Pause}.")]
+        [LoggerMessage(1, LogLevel.Warning, "A grain failed to process a stream update; redelivering it in {Pause}.")]
         public static partial void Refused(ILogger logger, Exception exception, TimeSpan pause);
     }
 }

@@ -136,6 +136,6 @@ internal sealed partial class AuditInterceptor(AuditLog audit, Callers callers, 
         }
     }
 
-    [LoggerMessage(1, LogLevel.Critical, "The audit log cannot be written; calls that belong in it are not answered: {Reason}")]
+    [LoggerMessage(1, LogLevel.Critical, "Cannot write the audit log; audited calls fail instead of returning their response: {Reason}")]
     public static partial void TellNotWritten(ILogger logger, string reason);
 }

@@ -103,7 +103,7 @@ internal sealed partial class CallErrors(LastingCalls lasting, ILogger<CallError
         [LoggerMessage(1, LogLevel.Error, "{Method} failed unexpectedly; trace {Trace}.")]
         public static partial void Unexpected(ILogger logger, Exception exception, string method, string trace);
 
-        [LoggerMessage(2, LogLevel.Warning, "{Method}: its grain did not answer.")]
+        [LoggerMessage(2, LogLevel.Warning, "{Method}: the grain did not respond.")]
         public static partial void GrainUnreachable(ILogger logger, Exception exception, string method);
     }
 }

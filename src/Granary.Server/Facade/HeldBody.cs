@@ -37,7 +37,7 @@ internal sealed class HeldBody(IHttpResponseBodyFeature inner, AnswerShare share
     public Task StartAsync(CancellationToken cancellationToken = default) => inner.StartAsync(cancellationToken);
 
     public Task SendFileAsync(string path, long offset, long? count, CancellationToken cancellationToken = default) =>
-        throw new NotSupportedException("A gRPC service sends no file.");
+        throw new NotSupportedException("A gRPC service cannot send files.");
 
     public Task CompleteAsync() => inner.CompleteAsync();
 

@@ -24,7 +24,7 @@ internal static class LargeAnswers
             if (!sending.IsCompleted && context.RequestServices.GetRequiredService<AnswerBudget>().WaitingCount > 0)
             {
                 context.Abort();
-                throw new OperationCanceledException("The client reads nothing, and others wait.");
+                throw new OperationCanceledException("The client is not reading its response while other large responses wait for memory.");
             }
         }
     }

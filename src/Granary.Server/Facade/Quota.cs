@@ -112,7 +112,7 @@ internal sealed partial class Quota(
     private static partial class Log
     {
         [LoggerMessage(1, LogLevel.Error,
-            "The store has {SizeBytes} bytes and may have {QuotaBytes}: nothing is written that takes space. Compact, defragment, then disarm the alarm.")]
+            "The store has {SizeBytes} bytes and its quota is {QuotaBytes}: rejecting writes that need space. Compact, defragment, then disarm the alarm.")]
         public static partial void Exceeded(ILogger logger, long sizeBytes, long quotaBytes);
     }
 }

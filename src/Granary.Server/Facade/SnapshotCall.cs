@@ -48,7 +48,7 @@ internal sealed class SnapshotCall(
         {
             if (replica.IsDeferredHeldUp)
             {
-                throw new IOException("the disk is full, and a large deletion waits for room, which a compaction gives");
+                throw new IOException("the disk is full and a large deletion is waiting for disk space; compact the store to let it finish");
             }
 
             using var view = await replica.SettledView(cancellationToken);
@@ -58,7 +58,7 @@ internal sealed class SnapshotCall(
         catch (IOException exception)
         {
             throw new RpcException(new Status(
-                StatusCode.ResourceExhausted, $"a snapshot needs room for a temporary file as large as itself: {exception.Message}"));
+                StatusCode.ResourceExhausted, $"a snapshot needs disk space for a temporary file as large as itself: {exception.Message}"));
         }
         finally
         {

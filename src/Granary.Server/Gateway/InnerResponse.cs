@@ -37,7 +37,7 @@ internal sealed class InnerResponse : IHttpResponseFeature, IHttpResponseBodyFea
     Stream IHttpResponseFeature.Body
     {
         get => _stream;
-        set => throw new NotSupportedException("The body of a gateway's inner response stays what it is.");
+        set => throw new NotSupportedException("The body of the gateway's inner response cannot be replaced.");
     }
 
     /// <summary>The status of the call and its text: in the trailers, or in the headers when there is no body.</summary>
@@ -84,7 +84,7 @@ internal sealed class InnerResponse : IHttpResponseFeature, IHttpResponseBodyFea
     }
 
     public Task SendFileAsync(string path, long offset, long? count, CancellationToken cancellationToken = default) =>
-        throw new NotSupportedException("A gRPC service sends no file.");
+        throw new NotSupportedException("A gRPC service cannot send files.");
 
     /// <summary>Starts the response with the first flush, as a server does.</summary>
     private sealed class StartingWriter(PipeWriter inner, InnerResponse response) : PipeWriter

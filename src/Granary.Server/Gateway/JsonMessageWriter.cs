@@ -113,5 +113,5 @@ internal static class JsonMessageWriter
     // The enums of generated messages are ints.
     private static int Number(Enum value) => (int)(object)value;
 
-    private static NotSupportedException Unexpected(FieldDescriptor field) => new($"{field.FullName} has a type that no message has had so far");
+    private static NotSupportedException Unexpected(FieldDescriptor field) => new($"{field.FullName} has an unsupported field type");
 }

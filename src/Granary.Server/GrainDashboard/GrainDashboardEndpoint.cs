@@ -24,8 +24,8 @@ internal sealed class GrainDashboardEndpoint(Callers callers, RefusedRequests re
         + "frame-ancestors 'none'; base-uri 'none'; form-action 'none'";
 
     private const string Refusal =
-        "<!doctype html><html lang=\"en\"><meta charset=\"utf-8\"><title>Granary</title><h1>The dashboard is not open</h1>"
-        + "<p>Sign in to <a href=\"../#/cluster\">the console</a> as a user with the role root, and open the dashboard there.</p></html>\n";
+        "<!doctype html><html lang=\"en\"><meta charset=\"utf-8\"><title>Granary</title><h1>Sign-in required</h1>"
+        + "<p>Sign in to <a href=\"../#/cluster\">the console</a> as a user with the root role, and open the dashboard there.</p></html>\n";
 
     // Its files are read and compressed when somebody wants them.
     private readonly Lazy<RequestDelegate> _pages = new(() => Pages(services));
@@ -45,7 +45,7 @@ internal sealed class GrainDashboardEndpoint(Callers callers, RefusedRequests re
         }
         else if (context.Request.Path.StartsWithSegments(State) && !IsOfOwnPage(context.Request))
         {
-            await PlainText.Write(context, StatusCodes.Status403Forbidden, "The state of a grain is shown by the dashboard's own page.\n");
+            await PlainText.Write(context, StatusCodes.Status403Forbidden, "Grain state can only be requested from the dashboard's own page.\n");
         }
         else if (sessions.IsOpen(context.Request.Cookies[CookieOf(context.Request)]))
         {

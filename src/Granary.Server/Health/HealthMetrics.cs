@@ -17,15 +17,15 @@ internal sealed class HealthMetrics
     public HealthMetrics(IMeterFactory meters)
     {
         var meter = meters.Create(MeterName);
-        _checks = meter.CreateCounter<int>("etcd_server_healthchecks_total", description: "Health checks that were run.");
+        _checks = meter.CreateCounter<int>("etcd_server_healthchecks_total", description: "Health checks run.");
 
         // Counters in all but name: etcd's lack the ending that counters are given.
-        meter.CreateObservableGauge("etcd_server_health_success", () => Interlocked.Read(ref _successes), description: "Times that /health was well.");
-        meter.CreateObservableGauge("etcd_server_health_failures", () => Interlocked.Read(ref _failures), description: "Times that /health was not.");
+        meter.CreateObservableGauge("etcd_server_health_success", () => Interlocked.Read(ref _successes), description: "Successful /health checks.");
+        meter.CreateObservableGauge("etcd_server_health_failures", () => Interlocked.Read(ref _failures), description: "Failed /health checks.");
         meter.CreateObservableGauge(
             "etcd_server_healthcheck",
             () => _last.Select(entry => new Measurement<int>(entry.Value ? 1 : 0, new("type", entry.Key.Type), new("name", entry.Key.Name))),
-            description: "What each health check said last: 1 for well.");
+            description: "The last result of each health check: 1 for success, 0 for failure.");
     }
 
     public void Count(bool isWell) => Interlocked.Increment(ref isWell ? ref _successes : ref _failures);

@@ -51,7 +51,7 @@ internal sealed class HttpAccess(ServerOptions options, Func<bool> isAuthOn)
         {
             context.Response.StatusCode = StatusCodes.Status421MisdirectedRequest;
             await PlainText.Write(
-                context, $"The host name \"{host}\" is not one that this server answers to. Name it in --host-whitelist if it should be, or use TLS.\n");
+                context, $"The host name \"{host}\" is not allowed. Add it to --host-whitelist, or use TLS.\n");
             return true;
         }
 
@@ -86,7 +86,7 @@ internal sealed class HttpAccess(ServerOptions options, Func<bool> isAuthOn)
             await GatewayErrors.Write(
                 context.Response,
                 StatusCode.PermissionDenied,
-                "this server does not take calls from pages of other origins; start it with --cors and the page's origin if it should");
+                "cross-origin requests are not allowed; to allow them, start the server with --cors and the page's origin");
             return true;
         }
 

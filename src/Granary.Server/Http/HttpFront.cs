@@ -63,7 +63,7 @@ internal sealed partial class HttpFront
         {
             // A client that does not end the call keeps what belongs to it for some seconds more.
             context.Request.Headers.Clear();
-            return PlainText.Write(context, StatusCodes.Status431RequestHeaderFieldsTooLarge, "The headers of the requests under way are too large together.\n");
+            return PlainText.Write(context, StatusCodes.Status431RequestHeaderFieldsTooLarge, "The combined headers of the requests in progress are too large.\n");
         }
 
         return taken == 0 ? Send(context) : SendAndGiveBack(context, taken);

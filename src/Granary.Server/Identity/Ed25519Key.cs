@@ -40,13 +40,13 @@ internal sealed class Ed25519Key : AsymmetricSecurityKey, ICryptoProvider
             {
                 "PRIVATE KEY" when PrivateKeyFactory.CreateKey(der) is Ed25519PrivateKeyParameters key => new Ed25519Key(key, key.GeneratePublicKey()),
                 "PUBLIC KEY" when PublicKeyFactory.CreateKey(der) is Ed25519PublicKeyParameters key => new Ed25519Key(null, key),
-                _ => throw new CryptographicException("the file has no key of Ed25519"),
+                _ => throw new CryptographicException("the file contains no Ed25519 key"),
             };
         }
         catch (Exception exception) when (exception is not CryptographicException)
         {
             // The library has no exception of its own for bytes that are no key.
-            throw new CryptographicException($"the file has no key: {exception.Message}", exception);
+            throw new CryptographicException($"the file contains no valid key: {exception.Message}", exception);
         }
     }
 
@@ -74,7 +74,7 @@ internal sealed class Ed25519Key : AsymmetricSecurityKey, ICryptoProvider
         public override byte[] Sign(byte[] input, int offset, int count)
         {
             var signer = new Ed25519Signer();
-            signer.Init(forSigning: true, key._private ?? throw new CryptographicException("the key only recognizes signatures"));
+            signer.Init(forSigning: true, key._private ?? throw new CryptographicException("a public key can only verify signatures"));
             signer.BlockUpdate(input, offset, count);
             return signer.GenerateSignature();
         }

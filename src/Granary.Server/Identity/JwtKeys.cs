@@ -42,7 +42,7 @@ internal sealed record JwtKeys(string Method, SecurityKey Verifying, SecurityKey
                     options.SignMethod,
                     Ed25519Key.FromPem(ReadText(options.PublicKeyFile ?? options.PrivateKeyFile)),
                     options.PrivateKeyFile is { } file ? Ed25519Key.FromPem(ReadText(file)) : null),
-                var other => throw new FormatException($"there is no method \"{other}\""),
+                var other => throw new FormatException($"unknown signing method \"{other}\""),
             };
         }
         catch (FormatException exception)
@@ -54,7 +54,7 @@ internal sealed record JwtKeys(string Method, SecurityKey Verifying, SecurityKey
             throw Unusable($"{string.Join(" or ", new[] { options.PublicKeyFile, options.PrivateKeyFile }.OfType<string>())} is not one unencrypted PEM key of the type that this method needs");
         }
 
-        SettingsException Unusable(string problem) => new($"--auth-token: tokens cannot be made with {options.SignMethod}: {problem}");
+        SettingsException Unusable(string problem) => new($"--auth-token: tokens cannot be signed with {options.SignMethod}: {problem}");
     }
 
     private static JwtKeys Secret(JwtOptions options)
@@ -103,7 +103,7 @@ internal sealed record JwtKeys(string Method, SecurityKey Verifying, SecurityKey
         // A curve that is written out in numbers has no name.
         return key.ExportParameters(includePrivateParameters: false).Curve is { IsNamed: true } curve && curve.Oid.Value == CurveOfMethod[method]
             ? key
-            : throw new FormatException($"the key in {file} is on another curve than {method} needs");
+            : throw new FormatException($"the key in {file} is not on the curve that {method} requires");
     }
 
     private static X509Certificate2? Certificate(string pem) => pem.Contains("BEGIN CERTIFICATE", StringComparison.Ordinal) ? X509Certificate2.CreateFromPem(pem) : null;
@@ -114,7 +114,7 @@ internal sealed record JwtKeys(string Method, SecurityKey Verifying, SecurityKey
     {
         try
         {
-            return read(file ?? throw new FormatException("no key is named: pub-key=FILE, and priv-key=FILE to sign tokens"));
+            return read(file ?? throw new FormatException("no key is specified: set pub-key=FILE, and priv-key=FILE to sign tokens"));
         }
         catch (Exception exception) when (exception is IOException or UnauthorizedAccessException)
         {

@@ -133,7 +133,7 @@ internal sealed partial class JwtTokens : ITokens
         }
         catch (Exception exception) when (exception is not SettingsException)
         {
-            throw new SettingsException($"--auth-token: tokens cannot be made with {options.SignMethod} and {options.PrivateKeyFile}: it is not a private key, it does not match pub-key, or it is an RSA key of fewer than 2048 bits");
+            throw new SettingsException($"--auth-token: tokens cannot be signed with {options.SignMethod} and {options.PrivateKeyFile}: it is not a private key, it does not match pub-key, or it is an RSA key of fewer than 2048 bits");
         }
     }
 

@@ -43,7 +43,7 @@ internal sealed class InClusterCall(string method, Caller caller, DateTime deadl
     public void Dispose() => _held?.ForEach(static held => held.Dispose());
 
     protected override ContextPropagationToken CreatePropagationTokenCore(ContextPropagationOptions? options) =>
-        throw new NotSupportedException("Services of one process pass on the token.");
+        throw new NotSupportedException("In-cluster calls do not support context propagation; pass the cancellation token instead.");
 
     // The caller learns what became of the call from its answer.
     protected override Task WriteResponseHeadersAsyncCore(Metadata responseHeaders) => Task.CompletedTask;

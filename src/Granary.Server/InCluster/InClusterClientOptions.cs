@@ -17,7 +17,7 @@ public sealed class InClusterClientOptions
     {
         if (CallTimeout <= TimeSpan.Zero || CallTimeout > LongestTimeout)
         {
-            throw new ArgumentException($"{nameof(CallTimeout)} is {CallTimeout}: it must be more than zero, and at most {LongestTimeout}.");
+            throw new ArgumentException($"{nameof(CallTimeout)} is {CallTimeout}: it must be greater than zero and at most {LongestTimeout}.");
         }
     }
 }

@@ -55,7 +55,7 @@ internal sealed class Campaign(
         if (options.InitialCorruptCheck && await comparison.Differing(ComparisonPatience, cancellationToken) is var (revision, differing) && differing.Contains(self.Id))
         {
             throw new SettingsException(
-                $"{options.EffectiveDataDirectory} holds another state at revision {revision} than the other members have: move that directory away, and start again. It is made anew from the database");
+                $"{options.EffectiveDataDirectory} differs from the other members' replicas at revision {revision}: move that directory away and restart. The replica is then rebuilt from the database");
         }
     }
 

@@ -16,7 +16,7 @@ internal sealed class NoSiloPort : IConnectionListenerFactory
         var listeners = services.Where(static service => service.IsKeyedService && service.ServiceType == typeof(IConnectionListenerFactory)).ToList();
         if (listeners.Count == 0)
         {
-            throw new InvalidOperationException("Orleans has no listeners to be replaced: its silo would open a port.");
+            throw new InvalidOperationException("Cannot find Orleans' connection listeners to replace them; the silo would open a port.");
         }
 
         foreach (var listener in listeners)

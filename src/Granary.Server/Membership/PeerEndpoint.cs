@@ -24,7 +24,7 @@ internal sealed record PeerEndpoint(IPEndPoint Listen, IPEndPoint Advertised)
         }
         catch (SocketException exception)
         {
-            throw new SettingsException($"cannot listen for peers on {Listen}: {SystemErrors.OfListener(exception)}. Each member needs --listen-peer-urls of its own");
+            throw new SettingsException($"cannot listen for peers on {Listen}: {SystemErrors.OfListener(exception)}. Each member needs its own --listen-peer-urls");
         }
     }
 
@@ -33,11 +33,11 @@ internal sealed record PeerEndpoint(IPEndPoint Listen, IPEndPoint Advertised)
     {
         var listen = options.ListenPeerUrls.Count == 1 && options.ListenPeerUrls[0].EndPoint is { } endpoint
             ? endpoint
-            : throw new SettingsException("--listen-peer-urls: a silo listens at one address and port, such as http://10.0.0.1:2380");
+            : throw new SettingsException("--listen-peer-urls: specify exactly one address and port, such as http://10.0.0.1:2380");
         if (options.AdvertisedPeerUrls is not [var first, ..])
         {
             throw new SettingsException(
-                $"--initial-advertise-peer-urls is needed, as --listen-peer-urls={options.ListenPeerUrls[0]} names no address at which the other members could reach this one");
+                $"--initial-advertise-peer-urls is required, because --listen-peer-urls={options.ListenPeerUrls[0]} is not an address at which the other members can reach this one");
         }
 
         var url = new Uri(first);

@@ -216,7 +216,7 @@ internal sealed partial class PeerTls
 
     private static partial class Log
     {
-        [LoggerMessage(2, LogLevel.Error, "The certificates for peers have changed and cannot be used; those from before stay: {Reason}")]
+        [LoggerMessage(2, LogLevel.Error, "Cannot load the changed peer certificates; keeping the previous ones: {Reason}")]
         public static partial void CannotBeUsed(ILogger logger, string reason);
     }
 }

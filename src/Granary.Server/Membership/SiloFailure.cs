@@ -16,12 +16,12 @@ internal sealed partial class SiloFailure(ILogger<SiloFailure> logger) : IFatalE
     {
         var reason = exception?.Message ?? context ?? "unknown";
         Log.Failed(logger, reason);
-        _failed.TrySetResult($"The silo cannot go on: {reason}");
+        _failed.TrySetResult($"Fatal silo error: {reason}");
     }
 
     private static partial class Log
     {
-        [LoggerMessage(1, LogLevel.Critical, "The silo cannot go on: {Reason}")]
+        [LoggerMessage(1, LogLevel.Critical, "Fatal silo error: {Reason}")]
         public static partial void Failed(ILogger logger, string reason);
     }
 }

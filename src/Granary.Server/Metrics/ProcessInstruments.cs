@@ -12,14 +12,14 @@ internal sealed class ProcessInstruments
     public ProcessInstruments(IMeterFactory meters)
     {
         var meter = meters.Create(MeterName);
-        meter.CreateObservableCounter("process_cpu_seconds_total", static () => Environment.CpuUsage.TotalTime.TotalSeconds, description: "CPU time that was used.");
+        meter.CreateObservableCounter("process_cpu_seconds_total", static () => Environment.CpuUsage.TotalTime.TotalSeconds, description: "Total user and system CPU time, in seconds.");
         meter.CreateObservableGauge("process_resident_memory_bytes", static () => Environment.WorkingSet, description: "Resident memory.");
         meter.CreateObservableGauge("process_virtual_memory_bytes", static () => Process.GetCurrentProcess().VirtualMemorySize64, description: "Virtual memory.");
-        meter.CreateObservableGauge("process_start_time_seconds", StartTime, description: "When the process began, in seconds since 1970.");
-        meter.CreateObservableGauge("process_open_fds", OpenFiles, description: "Files that are open.");
-        meter.CreateObservableGauge("process_max_fds", static () => ProcessLimits.OpenFiles, description: "Files that may be open.");
-        meter.CreateObservableGauge("os_fd_used", OpenFiles, description: "Files that are open.");
-        meter.CreateObservableGauge("os_fd_limit", static () => ProcessLimits.OpenFiles, description: "Files that may be open.");
+        meter.CreateObservableGauge("process_start_time_seconds", StartTime, description: "Start time of the process, in seconds since the Unix epoch.");
+        meter.CreateObservableGauge("process_open_fds", OpenFiles, description: "Open file descriptors.");
+        meter.CreateObservableGauge("process_max_fds", static () => ProcessLimits.OpenFiles, description: "Maximum number of open file descriptors.");
+        meter.CreateObservableGauge("os_fd_used", OpenFiles, description: "Open file descriptors.");
+        meter.CreateObservableGauge("os_fd_limit", static () => ProcessLimits.OpenFiles, description: "Maximum number of open file descriptors.");
     }
 
     private static double StartTime() => new DateTimeOffset(Process.GetCurrentProcess().StartTime).ToUnixTimeMilliseconds() / 1000.0;

@@ -31,14 +31,14 @@ internal sealed class RpcMetrics
             method => $"/{method.Service.FullName}/{method.Name}",
             method => new RpcMethodMetrics(method.Service.FullName, method.Name, TypeOf(method), TypeOf(method) != Unary));
         var meter = meters.Create(MeterName);
-        meter.CreateObservableCounter("grpc_server_started_total", () => Each(method => method.Started), description: "Calls that were begun.");
-        meter.CreateObservableCounter("grpc_server_msg_received_total", () => Each(method => method.MessagesReceived), description: "Messages that clients sent.");
-        meter.CreateObservableCounter("grpc_server_msg_sent_total", () => Each(method => method.MessagesSent), description: "Messages that were sent to clients.");
-        meter.CreateObservableCounter("grpc_server_handled_total", Handled, description: "Calls that ended, by their status.");
-        meter.CreateObservableCounter("etcd_server_client_requests_total", ClientRequests, description: "Calls by the version that the client gives.");
-        meter.CreateObservableCounter("etcd_network_server_stream_failures_total", StreamFailures, description: "Streams that ended by a fault and not by their client.");
+        meter.CreateObservableCounter("grpc_server_started_total", () => Each(method => method.Started), description: "RPCs started.");
+        meter.CreateObservableCounter("grpc_server_msg_received_total", () => Each(method => method.MessagesReceived), description: "Messages received from clients.");
+        meter.CreateObservableCounter("grpc_server_msg_sent_total", () => Each(method => method.MessagesSent), description: "Messages sent to clients.");
+        meter.CreateObservableCounter("grpc_server_handled_total", Handled, description: "RPCs completed, by status code.");
+        meter.CreateObservableCounter("etcd_server_client_requests_total", ClientRequests, description: "Client requests, by the API version that the client reports.");
+        meter.CreateObservableCounter("etcd_network_server_stream_failures_total", StreamFailures, description: "Streams that ended with an error that the client did not cause.");
         _handling = withDurations
-            ? meter.CreateHistogram<double>("grpc_server_handling_seconds", description: "Time from a call's beginning to its end.")
+            ? meter.CreateHistogram<double>("grpc_server_handling_seconds", description: "Duration of RPCs, in seconds.")
             : null;
     }
 

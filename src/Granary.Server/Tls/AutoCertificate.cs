@@ -32,7 +32,7 @@ internal static class AutoCertificate
         }
         catch (Exception exception) when (exception is IOException or UnauthorizedAccessException or CryptographicException)
         {
-            throw new SettingsException($"--auto-tls: cannot make a certificate in {directory}: {(exception is CryptographicException ? "cert.pem is damaged: delete it" : SystemErrors.OfFile(exception, directory))}");
+            throw new SettingsException($"--auto-tls: cannot create a certificate in {directory}: {(exception is CryptographicException ? "cert.pem is damaged: delete it" : SystemErrors.OfFile(exception, directory))}");
         }
 
         return options with { CertificateFile = certificateFile, KeyFile = keyFile };

@@ -112,10 +112,10 @@ internal sealed partial class ServerTls
 
     private static partial class Log
     {
-        [LoggerMessage(1, LogLevel.Information, "The certificates were read again; the server's is good until {NotAfter}.")]
+        [LoggerMessage(1, LogLevel.Information, "Reloaded the certificates; the server certificate is valid until {NotAfter}.")]
         public static partial void ReadAgain(ILogger logger, DateTime notAfter);
 
-        [LoggerMessage(2, LogLevel.Error, "The certificates have changed and cannot be used; those from before stay: {Reason}")]
+        [LoggerMessage(2, LogLevel.Error, "Cannot load the changed certificates; keeping the previous ones: {Reason}")]
         public static partial void CannotBeUsed(ILogger logger, string reason);
     }
 }

@@ -90,7 +90,7 @@ public sealed class BoltCursor
     {
         if (!IsBucket || _valueBytes < BoltBucketHeader.Bytes)
         {
-            throw _file.Damaged(Offset, "a record of this page is no bucket, or too short for one");
+            throw _file.Damaged(Offset, "a record of this page is not a bucket, or is too short for one");
         }
 
         var header = BoltBucketHeader.Read(Value);
@@ -108,7 +108,7 @@ public sealed class BoltCursor
     {
         if (_depth + 1 == MaxDepth || ++_pagesRead > _file.PageCount)
         {
-            throw _file.Damaged((long)number * _file.PageBytes, $"page {number} is reached more than once: the tree is no tree");
+            throw _file.Damaged((long)number * _file.PageBytes, $"page {number} is reached more than once: the pages do not form a tree");
         }
 
         if (++_depth == _levels.Count)
@@ -139,7 +139,7 @@ public sealed class BoltCursor
         level.IsLeaf = page.Flags == BoltPage.Leaf;
         if (BoltPage.HeaderBytes + page.Count * BoltPage.ElementBytes > bytes)
         {
-            throw _file.Damaged(level.Offset, $"page {page.Number} counts {page.Count} elements, more than it has room for");
+            throw _file.Damaged(level.Offset, $"page {page.Number} counts {page.Count} elements, more than fit in it");
         }
     }
 
@@ -181,7 +181,7 @@ public sealed class BoltCursor
         var last = _longLastKey ?? _lastKey;
         if (_lastKeyBytes >= 0 && last.AsSpan(0, _lastKeyBytes).SequenceCompareTo(key) >= 0)
         {
-            throw _file.Damaged(level.Offset, $"the key of element {level.Index} of this page is not behind the one before it");
+            throw _file.Damaged(level.Offset, $"the key of element {level.Index} of this page does not sort after the preceding key");
         }
 
         if (key.Length > last.Length)

@@ -83,7 +83,7 @@ public sealed class BoltFile : IDisposable
     {
         if (number < 2 || number >= _meta.HighWater)
         {
-            throw Damaged(0, $"page {number} is referred to, but pages 2 to {_meta.HighWater - 1} are there");
+            throw Damaged(0, $"page {number} is referenced, but only pages 2 to {_meta.HighWater - 1} exist");
         }
 
         var offset = (long)number * PageBytes;
@@ -96,18 +96,18 @@ public sealed class BoltFile : IDisposable
         var page = BoltPage.Read(buffer);
         if (page.Number != number)
         {
-            throw Damaged(offset, $"the page says that it is number {page.Number}, but stands where {number} belongs");
+            throw Damaged(offset, $"the page has the number {page.Number}, but is at the position of page {number}");
         }
 
         if (page.Overflow >= _meta.HighWater - number)
         {
-            throw Damaged(offset, $"page {number} says that {page.Overflow} more belong to it, beyond the last one, {_meta.HighWater - 1}");
+            throw Damaged(offset, $"page {number} has {page.Overflow} overflow pages, which extend beyond the last page, {_meta.HighWater - 1}");
         }
 
         var bytes = (page.Overflow + 1L) * PageBytes;
         if (bytes > MaxPageBytes)
         {
-            throw Damaged(offset, $"page {number} says that it has {bytes} bytes: more than any record can");
+            throw Damaged(offset, $"page {number} claims {bytes} bytes, more than any record can have");
         }
 
         if (buffer.Length < bytes)
@@ -141,7 +141,7 @@ public sealed class BoltFile : IDisposable
         if ((long)meta.HighWater < 2 || meta.HighWater > (ulong)(_length / meta.PageBytes))
         {
             throw Damaged(
-                _length, $"the file ends here, but its meta page counts {meta.HighWater} pages of {meta.PageBytes} bytes: it is cut short");
+                _length, $"the file ends here, but its meta page counts {meta.HighWater} pages of {meta.PageBytes} bytes: it is truncated");
         }
 
         return meta;
@@ -173,7 +173,7 @@ public sealed class BoltFile : IDisposable
 
         if (fault is null && (BoltPage.Read(bytes).Flags & BoltPage.Meta) == 0)
         {
-            fault = "the meta page is not marked as one";
+            fault = "the meta page lacks the meta flag";
         }
 
         return fault is null ? meta : null;
@@ -205,7 +205,7 @@ public sealed class BoltFile : IDisposable
 
         if (count > (ulong)entries.Length / sizeof(ulong))
         {
-            throw Damaged(offset, $"the freelist counts {count} pages, more than it has room for");
+            throw Damaged(offset, $"the freelist counts {count} pages, more than fit in it");
         }
 
         for (var i = 0; i < (int)count; i++)
@@ -213,7 +213,7 @@ public sealed class BoltFile : IDisposable
             var free = BinaryPrimitives.ReadUInt64LittleEndian(entries[(i * sizeof(ulong))..]);
             if (free < 2 || free >= _meta.HighWater)
             {
-                throw Damaged(offset, $"the freelist names page {free}, which is not there");
+                throw Damaged(offset, $"the freelist references page {free}, which does not exist");
             }
         }
     }

@@ -45,11 +45,11 @@ internal readonly record struct BoltMeta(uint PageBytes, BoltBucketHeader Root, 
             BinaryPrimitives.ReadUInt64LittleEndian(bytes[48..]));
         if (BinaryPrimitives.ReadUInt32LittleEndian(bytes) != Magic)
         {
-            return "this is no bbolt database: the magic number of its meta page is missing";
+            return "this is not a bbolt database: the magic number of its meta page is missing";
         }
 
         var version = BinaryPrimitives.ReadUInt32LittleEndian(bytes[4..]);
-        return version != Version ? $"the meta page has format version {version}, this program reads version {Version}"
+        return version != Version ? $"the meta page has format version {version}, but this release reads version {Version}"
             : BinaryPrimitives.ReadUInt64LittleEndian(bytes[ChecksumOffset..]) != Checksum(bytes[..ChecksumOffset])
                 ? "the checksum of the meta page does not match"
             : null;

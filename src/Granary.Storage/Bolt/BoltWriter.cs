@@ -116,7 +116,7 @@ public sealed class BoltWriter
         var layout = new BoltLayout(FinishTree(), _nextPage);
         return _output is null || layout == _layout
             ? layout
-            : throw new InvalidOperationException($"The database was planned as {_layout} but came out as {layout}.");
+            : throw new InvalidOperationException($"The database was planned with the layout {_layout} but written with {layout}.");
     }
 
     private Span<byte> Add(int level, int keyBytes, int valueBytes, long page)

@@ -85,7 +85,7 @@ internal static class AuthRecords
         snapshot.Read(Family.Auth, StateKey, 0, static (value, _) => value.Length == StateBytes
             ? Tuple.Create(
                 value[0] != 0, BinaryPrimitives.ReadUInt64BigEndian(value[1..]), BinaryPrimitives.ReadUInt64BigEndian(value[(1 + sizeof(ulong))..]))
-            : throw new InvalidDataException("the stored state of authentication has a wrong length")) is { } state
+            : throw new InvalidDataException("the stored authentication state has the wrong length")) is { } state
             ? (state.Item1, state.Item2, state.Item3)
             : (false, 1, 0);
 

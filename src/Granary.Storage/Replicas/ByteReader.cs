@@ -34,7 +34,7 @@ public ref struct ByteReader(ReadOnlySpan<byte> bytes)
             }
         }
 
-        throw new InvalidDataException("a number in stored bytes does not end");
+        throw new InvalidDataException("a stored varint is not terminated");
     }
 
     public ReadOnlySpan<byte> LengthAndBytes()
@@ -42,7 +42,7 @@ public ref struct ByteReader(ReadOnlySpan<byte> bytes)
         var length = Varint();
         if (length < 0 || length > _rest.Length)
         {
-            throw new InvalidDataException("stored bytes end too early");
+            throw new InvalidDataException("the stored data is truncated");
         }
 
         return Bytes((int)length);
@@ -52,7 +52,7 @@ public ref struct ByteReader(ReadOnlySpan<byte> bytes)
     {
         if (count > _rest.Length)
         {
-            throw new InvalidDataException("stored bytes end too early");
+            throw new InvalidDataException("the stored data is truncated");
         }
 
         var taken = _rest[..count];

@@ -142,7 +142,7 @@ internal readonly ref struct KeyValueWire
                 reader.Bytes(4);
                 break;
             default:
-                throw new InvalidDataException("a stored message holds a field of no known kind");
+                throw new InvalidDataException("a stored message contains a field of an unknown type");
         }
     }
 

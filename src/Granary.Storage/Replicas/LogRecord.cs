@@ -34,7 +34,7 @@ public abstract record LogRecord
             Kind.Auth => AuthRecord.Decode(ref reader),
             _ => throw new InvalidDataException($"a log record has the unknown kind {(byte)kind}"),
         };
-        return reader.IsAtEnd ? record : throw new InvalidDataException("a log record is followed by bytes that belong to none");
+        return reader.IsAtEnd ? record : throw new InvalidDataException("a log record has trailing bytes");
     }
 
     public abstract void Encode(ByteWriter target);
@@ -43,7 +43,7 @@ public abstract record LogRecord
     private protected static int Count(ref ByteReader reader)
     {
         var count = reader.Varint();
-        return count >= 0 && count <= reader.Rest.Length ? (int)count : throw new InvalidDataException("a log record counts more than it holds");
+        return count >= 0 && count <= reader.Rest.Length ? (int)count : throw new InvalidDataException("a count in a log record exceeds the record's size");
     }
 }
 

@@ -58,7 +58,7 @@ internal static class PastPairs
         var copied = target.Written[before..];
         if (copied.IsEmpty || PairCodec.ReadPlace(copied) != (pair.ModRevision, pair.Sub))
         {
-            throw new InvalidDataException($"the store does not have the pair of mod revision {pair.ModRevision} where it was superseded, at revision {pair.End}");
+            throw new InvalidDataException($"the store lacks the version with mod revision {pair.ModRevision}, which revision {pair.End} superseded");
         }
     }
 

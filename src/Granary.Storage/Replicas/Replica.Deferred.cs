@@ -135,7 +135,7 @@ public sealed partial class Replica
         using var view = View();
         if (!ReferenceEquals(view.State, _state))
         {
-            throw new InvalidOperationException("What was applied before is to be published first.");
+            throw new InvalidOperationException("Previously applied records must be published first.");
         }
 
         ThrowIfTorn();
@@ -153,7 +153,7 @@ public sealed partial class Replica
                 if (sub != deletion.EndSub)
                 {
                     throw new InvalidOperationException(
-                        $"Revision {deletion.Revision} was to delete {deletion.Deletion.Count} keys as a whole, but the replica had {sub - deletion.FirstSub}.");
+                        $"The bulk deletion at revision {deletion.Revision} should delete {deletion.Deletion.Count} keys, but the replica had {sub - deletion.FirstSub}.");
                 }
 
                 deletion.Forget(_batch);

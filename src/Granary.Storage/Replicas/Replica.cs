@@ -118,7 +118,7 @@ public sealed partial class Replica : IDisposable
         ThrowIfTorn();
         if (index != _state.AppliedIndex + 1)
         {
-            throw new InvalidOperationException($"Record {index} does not follow on from the applied index {_state.AppliedIndex}.");
+            throw new InvalidOperationException($"Record {index} does not directly follow the applied index {_state.AppliedIndex}.");
         }
 
         if (_state.Deferred.Count > 0 && record is CommitsRecord { HasBulkDeletion: true })
@@ -251,7 +251,7 @@ public sealed partial class Replica : IDisposable
     {
         if (_isTorn)
         {
-            throw new InvalidOperationException($"Record {_state.AppliedIndex} was applied in part only, and nothing behind the one before it is kept.");
+            throw new InvalidOperationException($"Record {_state.AppliedIndex} was only partially applied, so the replica accepts no further changes.");
         }
     }
 
@@ -318,7 +318,7 @@ public sealed partial class Replica : IDisposable
     {
         if (record.FirstRevision != _state.Revision + 1)
         {
-            throw new InvalidOperationException($"Revision {record.FirstRevision} does not follow on from revision {_state.Revision}.");
+            throw new InvalidOperationException($"Revision {record.FirstRevision} does not directly follow revision {_state.Revision}.");
         }
 
         var revision = _state.Revision;
@@ -378,7 +378,7 @@ public sealed partial class Replica : IDisposable
             var by = DeferredDeletion.Find(_state.Deferred, key.Span, hidden.ModRevision, hidden.Lease);
             if (by < 0)
             {
-                throw new InvalidOperationException($"Revision {revision} creates a key that the replica holds since revision {hidden.ModRevision}.");
+                throw new InvalidOperationException($"Revision {revision} creates a key that has existed since revision {hidden.ModRevision}.");
             }
 
             MoveAhead(by, hidden);
@@ -443,7 +443,7 @@ public sealed partial class Replica : IDisposable
         return modRevision == effect.PreviousModRevision
             ? effect.Previous ?? PairCodec.Read(stored, key)
             : throw new InvalidOperationException(
-                $"Revision {revision} supersedes a pair of revision {effect.PreviousModRevision}, but the replica holds {modRevision}.");
+                $"Revision {revision} supersedes a version from revision {effect.PreviousModRevision}, but the replica holds {modRevision}.");
     }
 
     /// <summary>Takes the entry of a key's newest pair, if it has one.</summary>

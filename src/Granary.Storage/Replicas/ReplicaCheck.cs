@@ -93,7 +93,7 @@ public sealed class ReplicaCheck
                 LeaseKey.Write(_key, pair.Lease, cursor.Key);
                 if (!Has(Family.LeaseKeys, _key.Written))
                 {
-                    Find(Family.Latest, cursor.Key, $"names lease {pair.Lease:x16}, to which it is not attached");
+                    Find(Family.Latest, cursor.Key, $"references lease {pair.Lease:x16}, to which it is not attached");
                 }
             }
         });
@@ -116,15 +116,15 @@ public sealed class ReplicaCheck
             var modRevision = HistoryKey.ModRevision(cursor.Key);
             if (entry.End < newest || entry.End > State.Revision)
             {
-                Find(Family.History, HistoryKey.Key(cursor.Key), $"the pair of revision {newest} is said to have ended at {entry.End}");
+                Find(Family.History, HistoryKey.Key(cursor.Key), $"the version from revision {newest} has the invalid end revision {entry.End}");
             }
             else if (oldest != modRevision)
             {
-                Find(Family.History, HistoryKey.Key(cursor.Key), $"what is stored for revision {modRevision} begins at {oldest}");
+                Find(Family.History, HistoryKey.Key(cursor.Key), $"the version chain stored for revision {modRevision} starts at {oldest}");
             }
             else if (!entry.Pair.IsEmpty && PairCodec.ReadModRevision(entry.Pair) is var stored && stored != newest)
             {
-                Find(Family.History, HistoryKey.Key(cursor.Key), $"the pair stored for revision {newest} says that it is of {stored}");
+                Find(Family.History, HistoryKey.Key(cursor.Key), $"the version stored for revision {newest} has mod revision {stored}");
             }
         });
     }
@@ -186,17 +186,17 @@ public sealed class ReplicaCheck
                 {
                     if (latest.Sub != change.Sub)
                     {
-                        Find(Family.Events, change.ChangedKey.Span, $"was put at sub-revision {change.Sub} of revision {change.Revision}, but its pair says {latest.Sub}");
+                        Find(Family.Events, change.ChangedKey.Span, $"was put at sub-revision {change.Sub} of revision {change.Revision}, but its current version has sub-revision {latest.Sub}");
                     }
                 }
                 else if (PastPairs.Find(_snapshot, change.ChangedKey, change.Revision)?.ModRevision != change.Revision)
                 {
-                    Find(Family.Events, change.ChangedKey.Span, $"was put at revision {change.Revision}, but that pair is missing");
+                    Find(Family.Events, change.ChangedKey.Span, $"was put at revision {change.Revision}, but that version is missing");
                 }
             }
             else if (Latest(change.ChangedKey)?.ModRevision is { } now && now < change.Revision)
             {
-                Find(Family.Events, change.ChangedKey.Span, $"was deleted at revision {change.Revision}, but its pair of revision {now} is there");
+                Find(Family.Events, change.ChangedKey.Span, $"was deleted at revision {change.Revision}, but its version from revision {now} is still current");
             }
 
             entries += change.HistoryRevision != 0 ? 1 : 0;
@@ -205,13 +205,13 @@ public sealed class ReplicaCheck
                 ends++;
                 if (!HasPrevious(change, StoredEvent.ReadPrevious(cursor.Value)))
                 {
-                    Find(Family.Events, change.ChangedKey.Span, $"superseded the pair of revision {change.PreviousModRevision} at {change.Revision}, which is not there as such");
+                    Find(Family.Events, change.ChangedKey.Span, $"superseded the version from revision {change.PreviousModRevision} at {change.Revision}, but no such superseded version is stored");
                 }
             }
         });
-        Count(puts, _pairsWithEvents, "puts in the events", "pairs behind the compacted revision");
-        Count(ends, _endsWithEvents, "pairs that events say were superseded", "superseded pairs");
-        Count(entries, _entriesWithEvents, "events that say that they are in the history", "entries of the history");
+        Count(puts, _pairsWithEvents, "puts in the events", "versions after the compacted revision");
+        Count(ends, _endsWithEvents, "versions superseded by events", "stored superseded versions");
+        Count(entries, _entriesWithEvents, "events that reference a history entry", "history entries");
     }
 
     private void CheckLeases()
@@ -221,7 +221,7 @@ public sealed class ReplicaCheck
             Leases++;
             if (cursor.Key.Length != LeaseKey.Length || new ByteReader(cursor.Value).Varint() <= 0)
             {
-                Find(Family.Leases, cursor.Key, "is no id, or has no time to live");
+                Find(Family.Leases, cursor.Key, "has an invalid lease ID or TTL");
             }
         });
         long attached = 0;
@@ -238,14 +238,14 @@ public sealed class ReplicaCheck
             attached++;
             if (held?.Lease != lease)
             {
-                Find(Family.LeaseKeys, key.Span, $"is attached to lease {lease:x16}, but {(held is null ? "is not there" : $"names lease {held.Lease:x16}")}");
+                Find(Family.LeaseKeys, key.Span, $"is attached to lease {lease:x16}, but {(held is null ? "does not exist" : $"references lease {held.Lease:x16}")}");
             }
             else if (!HasLease(lease) && !cursor.Value.SequenceEqual(LeaseKey.WithoutLease))
             {
-                Find(Family.LeaseKeys, key.Span, $"is attached to lease {lease:x16}, which is not there");
+                Find(Family.LeaseKeys, key.Span, $"is attached to lease {lease:x16}, which does not exist");
             }
         });
-        Count(attached, _attachedPairs, "keys attached to leases", "keys that name a lease");
+        Count(attached, _attachedPairs, "keys attached to leases", "keys that reference a lease");
     }
 
     private void CheckAuth()

@@ -78,13 +78,13 @@ public sealed record ReplicaState(
             if (format == StoreFormat.Unfinished)
             {
                 throw new InvalidDataException(
-                    "the store is what an interrupted restore left: remove the directory, then restore or import again");
+                    "the store was left by an interrupted restore: remove the directory, then restore or import again");
             }
 
             if (format != StoreFormat.Current)
             {
                 throw new InvalidDataException(
-                    $"the store has format {format}, and this program reads format {StoreFormat.Current}: take a snapshot with the version that wrote it, and restore that");
+                    $"the store has format {format}, but this release reads format {StoreFormat.Current}: save a snapshot with the release that wrote it, and restore that snapshot");
             }
 
             return new ReplicaState(

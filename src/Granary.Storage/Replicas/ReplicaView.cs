@@ -344,7 +344,7 @@ public sealed class ReplicaView : IKeyspaceView, IDisposable
         FindNewest(key) is { } latest && latest.ModRevision == modRevision
             ? latest
             : PastPairs.ReadPutAt(_snapshot, key, modRevision)
-                ?? throw new InvalidDataException($"the store has no pair of mod revision {modRevision} for a key whose event it holds");
+                ?? throw new InvalidDataException($"the store has an event with mod revision {modRevision}, but not the key's version for it");
 
     /// <summary>The pair that an event superseded; null if the event has none.</summary>
     private KeyValue? ReadPrevious(long revision, int sub, ByteString key) =>

@@ -10,20 +10,20 @@ public sealed class StorageMetrics
     public StorageMetrics(IMeterFactory meters)
     {
         var meter = meters.Create(Name);
-        Puts = meter.CreateCounter<long>("granary.puts", description: "Pairs that were put.");
+        Puts = meter.CreateCounter<long>("granary.puts", description: "Keys put.");
 
         // It only grows; etcd has it as a gauge.
-        PutBytes = meter.CreateUpDownCounter<long>("granary.put.bytes", "By", "Bytes of keys and values that were put.");
-        Deletes = meter.CreateCounter<long>("granary.deletes", description: "Keys that were deleted.");
-        Hash = meter.CreateHistogram<double>("granary.hash.duration", "s", "Time of a checksum over all pairs.");
+        PutBytes = meter.CreateUpDownCounter<long>("granary.put.bytes", "By", "Bytes of keys and values put.");
+        Deletes = meter.CreateCounter<long>("granary.deletes", description: "Keys deleted.");
+        Hash = meter.CreateHistogram<double>("granary.hash.duration", "s", "Time to compute a hash of all key-values.");
         Reclaim = meter.CreateHistogram<double>(
-            "granary.reclaim.duration", "s", "Time to give back the space of what was deleted.");
-        RunningReclaims = meter.CreateUpDownCounter<int>("granary.reclaims.running", description: "Defragmentations at work.");
+            "granary.reclaim.duration", "s", "Time to reclaim the disk space of deleted data.");
+        RunningReclaims = meter.CreateUpDownCounter<int>("granary.reclaims.running", description: "Defragmentations in progress.");
         Compaction = meter.CreateHistogram<double>(
-            "granary.compaction.duration", "ms", "Time of a compaction, pauses included.");
+            "granary.compaction.duration", "ms", "Duration of a compaction, including pauses.");
         CompactionStep = meter.CreateHistogram<double>(
-            "granary.compaction.step.duration", "ms", "Time of one step of a compaction.");
-        Compacted = meter.CreateCounter<long>("granary.compaction.removed", description: "Superseded pairs that compactions removed.");
+            "granary.compaction.step.duration", "ms", "Duration of one compaction step.");
+        Compacted = meter.CreateCounter<long>("granary.compaction.removed", description: "Superseded versions removed by compaction.");
     }
 
     internal Counter<long> Puts { get; }

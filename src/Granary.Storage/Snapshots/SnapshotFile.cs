@@ -71,7 +71,7 @@ public sealed class SnapshotFile : IDisposable
         if (length % SectorBytes != HashBytes)
         {
             throw new SnapshotRefusedException(
-                $"{path} does not end with a hash: either it is cut short, or it was copied out of a data directory; only in the second case use --skip-hash-check");
+                $"{path} does not end with a hash: either it is truncated, or it was copied out of a data directory; only in the second case use --skip-hash-check");
         }
 
         using var hash = IncrementalHash.CreateHash(HashAlgorithmName.SHA256);
@@ -94,7 +94,7 @@ public sealed class SnapshotFile : IDisposable
         var expected = new byte[HashBytes];
         if (RandomAccess.Read(file, expected, end) != HashBytes || !hash.GetHashAndReset().AsSpan().SequenceEqual(expected))
         {
-            throw new SnapshotRefusedException($"{path} is damaged: its content does not match the SHA-256 at its end; take another copy of it");
+            throw new SnapshotRefusedException($"{path} is damaged: its content does not match the SHA-256 at its end; use another copy");
         }
     }
 
@@ -109,7 +109,7 @@ public sealed class SnapshotFile : IDisposable
     {
         if (_database.Bucket(EtcdBackend.Keys) is null)
         {
-            throw new BoltDamagedException(Path, 0, "this database has no bucket of keys: it is not one of etcd");
+            throw new BoltDamagedException(Path, 0, "this database has no key bucket: it is not an etcd database");
         }
 
         var meta = _database.Bucket(EtcdBackend.Meta);
@@ -119,7 +119,7 @@ public sealed class SnapshotFile : IDisposable
             {
                 if (!RevisionKey.TryRead(meta.Value, out var compacted))
                 {
-                    throw new BoltDamagedException(Path, meta.Offset, $"the record {Encoding.ASCII.GetString(meta.Key)} is no revision");
+                    throw new BoltDamagedException(Path, meta.Offset, $"the record {Encoding.ASCII.GetString(meta.Key)} is not a revision");
                 }
 
                 CompactedRevision = Math.Max(CompactedRevision, compacted.Main);

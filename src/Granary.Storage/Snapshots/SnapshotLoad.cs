@@ -50,7 +50,7 @@ public sealed class SnapshotLoad
         var compacted = _source.CompactedRevision;
         if (revision > MaxRevision)
         {
-            throw new SnapshotRefusedException($"the revision {revision} is greater than any number of writes can make it");
+            throw new SnapshotRefusedException($"the revision {revision} is implausibly large");
         }
 
         if (bump > 0)
@@ -58,7 +58,7 @@ public sealed class SnapshotLoad
             // What can't be read any more is removed by the server, as after any compaction.
             compacted = revision = bump <= (ulong)(MaxRevision - revision)
                 ? revision + (long)bump
-                : throw new SnapshotRefusedException($"the revision {revision} can't be made greater by {bump}");
+                : throw new SnapshotRefusedException($"the revision {revision} cannot be increased by {bump}");
         }
 
         _filler.Complete(isAuthEnabled, _source.AuthRevision, ReplicaState.Initial with { Revision = revision, CompactedRevision = compacted, Alarms = alarms });
@@ -73,7 +73,7 @@ public sealed class SnapshotLoad
             var lease = Message<Protos.Stored.Lease>(bucket, bucket.Value, "lease");
             if (bucket.Key.Length != sizeof(long) || BinaryPrimitives.ReadInt64BigEndian(bucket.Key) != lease.ID || lease.TTL <= 0)
             {
-                throw Damaged(bucket, "a lease has another id than its key, or no time to live");
+                throw Damaged(bucket, "a lease has an ID that differs from its key, or has no TTL");
             }
 
             _filler.AddLease(lease.ID, lease.TTL);
@@ -126,7 +126,7 @@ public sealed class SnapshotLoad
         {
             if (!RevisionKey.TryRead(bucket.Key, out var revision) || bucket.IsBucket || revision.Sub > int.MaxValue)
             {
-                throw Damaged(bucket, "a record of the keys is named by something that is no revision");
+                throw Damaged(bucket, "a record in the key bucket has a key that is not a revision");
             }
 
             if (bucket.Value.IsEmpty && !revision.IsTombstone)
@@ -160,7 +160,7 @@ public sealed class SnapshotLoad
             return pair.Key.IsEmpty ? throw Damaged(bucket, $"the record of revision {revision.Main} has no key")
                 : revision.IsTombstone && pair.Lease != 0 ? throw Damaged(bucket, $"the record of revision {revision.Main} deletes a key and gives it a lease")
                 : !revision.IsTombstone && !IsOf(revision.Main, pair)
-                    ? throw Damaged(bucket, $"the record of revision {revision.Main} says that its pair was created at {pair.CreateRevision}, changed at {pair.ModRevision} and has version {pair.Version}")
+                    ? throw Damaged(bucket, $"the record of revision {revision.Main} is inconsistent: create revision {pair.CreateRevision}, mod revision {pair.ModRevision}, version {pair.Version}")
                 : pair;
         }
         catch (InvalidDataException exception)

@@ -27,7 +27,7 @@ public sealed record SnapshotStatus(uint Hash, long Revision, long TotalKeys, lo
             hash = Crc32C.Continue(hash, buckets.Key);
             if (!buckets.IsBucket)
             {
-                throw new BoltDamagedException(file.Path, buckets.Offset, "a record stands beside the buckets: this is no database of etcd");
+                throw new BoltDamagedException(file.Path, buckets.Offset, "the root bucket contains a record that is not a bucket: this is not an etcd database");
             }
 
             var isKeys = buckets.Key.SequenceEqual(EtcdBackend.Keys);
@@ -39,7 +39,7 @@ public sealed record SnapshotStatus(uint Hash, long Revision, long TotalKeys, lo
                 {
                     revision = RevisionKey.TryRead(records.Key, out var key)
                         ? key.Main
-                        : throw new BoltDamagedException(file.Path, records.Offset, "a record of the keys is named by something that is no revision");
+                        : throw new BoltDamagedException(file.Path, records.Offset, "a record in the key bucket has a key that is not a revision");
                 }
 
                 read += records.Key.Length + records.Value.Length;

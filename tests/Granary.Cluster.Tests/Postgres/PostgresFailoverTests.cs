@@ -156,7 +156,7 @@ public sealed class PostgresFailoverTests : PostgresTest
         }
 
         // What the stream does not bring comes from history, later, and with a complaint each time. A busy machine has one now and then.
-        Assert.InRange(survivor.Log.Split("The stream of commits").Length - 1, 0, 5);
+        Assert.InRange(survivor.Log.Split("The commit stream").Length - 1, 0, 5);
     }
 
     [Fact]

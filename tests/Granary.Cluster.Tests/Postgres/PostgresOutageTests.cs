@@ -61,7 +61,7 @@ public sealed class PostgresOutageTests : PostgresTest
         var first = await Leader();
         var second = await Follower($"--name={first.MemberName}");
         Assert.Equal(CannotWrite, await first.Ended("it was replaced", Stop));
-        Assert.Contains("started under the same name", first.Log.Split('\n')[^1], StringComparison.Ordinal);
+        Assert.Contains("started with the same name", first.Log.Split('\n')[^1], StringComparison.Ordinal);
         await Leads(second);
     }
 

@@ -183,7 +183,7 @@ public sealed class PostgresPeerTests : PostgresTest
             "UPDATE granary.log SET record = decode(replace(encode(record, 'hex'), encode('right', 'hex'), encode('wrong', 'hex')), 'hex')", Stop);
         var refused = await NotStarted(null, flag).StartExpectingRefusal(Stop);
         Assert.Equal(1, refused.ExitCode);
-        Assert.Contains("holds another state at revision 2 than the other members have", refused.Said, StringComparison.Ordinal);
+        Assert.Contains("differs from the other members' replicas at revision 2", refused.Said, StringComparison.Ordinal);
         Assert.Equal(3, await Put(leader, "a", "right"));
     }
 

@@ -64,7 +64,7 @@ public sealed class PostgresRestoreTests : PostgresTest
         await first.StartAgain(Stop);
         var refusal = await second.StartExpectingRefusal(Stop);
         Assert.Equal(1, refusal.ExitCode);
-        Assert.Contains("has begun without it", refusal.Said, StringComparison.Ordinal);
+        Assert.Contains("was started without it", refusal.Said, StringComparison.Ordinal);
         Assert.Equal("1", (await Get(first, "a"))!.Value.ToStringUtf8());
     }
 

@@ -129,7 +129,7 @@ public sealed class PostgresSetupTests : PostgresTest
             await dump.OpenAsync(Stop);
             await using var locks = new Npgsql.NpgsqlCommand("BEGIN; LOCK TABLE granary.log, granary.snapshot_chunk IN ACCESS SHARE MODE", dump);
             await locks.ExecuteNonQueryAsync(Stop);
-            while (server.Log.Split("Made a base snapshot").Length <= 3)
+            while (server.Log.Split("Wrote a base snapshot").Length <= 3)
             {
                 await Put(server, "a", value);
             }

@@ -203,7 +203,7 @@ public sealed class PostgresTroubleTests : PostgresTest
     public async Task Who_follows_makes_the_base_snapshots_and_who_leads_has_no_work_with_them()
     {
         const string flag = "--postgres-snapshot-bytes=500000";
-        const string made = "Made a base snapshot";
+        const string made = "Wrote a base snapshot";
         var leader = await Leader(flag);
         var follower = await Follower(flag);
         var value = new string('v', 100_000);
@@ -233,7 +233,7 @@ public sealed class PostgresTroubleTests : PostgresTest
         Directory.Move(one.DataDirectory, mixed.DataDirectory);
         var refusal = await mixed.StartExpectingRefusal(Stop);
         Assert.Equal(1, refusal.ExitCode);
-        Assert.Contains("is another one", refusal.Said, StringComparison.Ordinal);
+        Assert.Contains("is a different database", refusal.Said, StringComparison.Ordinal);
     }
 
     [Fact]
@@ -284,7 +284,7 @@ public sealed class PostgresTroubleTests : PostgresTest
         await other.Stop(Stop);
         refusal = await server.StartExpectingRefusal(Stop);
         Assert.Equal(1, refusal.ExitCode);
-        Assert.Contains("is another one than this data directory has", refusal.Said, StringComparison.Ordinal);
+        Assert.Contains("differs from the one in this data directory", refusal.Said, StringComparison.Ordinal);
     }
 
     [Fact]

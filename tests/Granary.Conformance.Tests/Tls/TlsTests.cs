@@ -169,7 +169,7 @@ public sealed class TlsTests : IDisposable
             async () =>
             {
                 Assert.Equal("CN=second", await Shown(address));
-                return server.Log.Contains("cannot be used; those from before stay", StringComparison.Ordinal);
+                return server.Log.Contains("changed certificates; keeping the previous ones", StringComparison.Ordinal);
             },
             Generous,
             Stop);

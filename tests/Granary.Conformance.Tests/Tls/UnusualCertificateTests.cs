@@ -104,7 +104,7 @@ public sealed class UnusualCertificateTests : IDisposable
             async () =>
             {
                 Assert.True(IsServed(await Request(address, "client", version, "-sess_in", In("session"))), server.Log);
-                return server.Log.Contains("read again", StringComparison.Ordinal);
+                return server.Log.Contains("Reloaded the certificates", StringComparison.Ordinal);
             },
             Generous,
             Stop);

@@ -37,7 +37,7 @@ internal sealed partial class DiskLogFile(SafeFileHandle handle) : ILogFile
         var length = Length;
         if (length < _bytes)
         {
-            throw new IOException($"The file was cut to {length} bytes while it was in use; it had {_bytes}.");
+            throw new IOException($"The file was truncated to {length} bytes while it was in use; it had {_bytes}.");
         }
 
         RandomAccess.Write(handle, bytes, offset);

@@ -24,7 +24,7 @@ public sealed partial class DiskLogFiles : ILogFiles
         if (free < bytes + SegmentLogOptions.ReservedDiskBytes)
         {
             throw new IOException(
-                $"The disk has {free} bytes free: {bytes} are needed, and {SegmentLogOptions.ReservedDiskBytes} are kept for the store.");
+                $"The disk has {free} bytes free: {bytes} are needed, and {SegmentLogOptions.ReservedDiskBytes} are reserved for the store.");
         }
 
         var handle = File.OpenHandle(path, FileMode.CreateNew, FileAccess.ReadWrite, Anything, preallocationSize: bytes);

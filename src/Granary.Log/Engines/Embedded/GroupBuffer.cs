@@ -102,7 +102,7 @@ internal sealed class GroupBuffer : IBufferWriter<byte>
         ArgumentOutOfRangeException.ThrowIfNegative(count);
         if (!HasOpenRecord || count > _limit - _written)
         {
-            throw new InvalidOperationException("The record is larger than was announced when it was begun.");
+            throw new InvalidOperationException("The record is larger than the size reserved for it.");
         }
 
         _written += count;

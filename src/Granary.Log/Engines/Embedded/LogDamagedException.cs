@@ -4,7 +4,7 @@ namespace Granary.Log.Engines.Embedded;
 public sealed class LogDamagedException(string file, long offset, string damage, Exception? inner = null)
     : Exception(
         $"The log is damaged: {file} at offset {offset}: {damage}. Nothing was changed. " +
-        "Keep a copy of the directory, then restore the store from a snapshot, or bring back the file from a copy.",
+        "Keep a copy of the directory, then restore the store from a snapshot or restore the file from a backup.",
         inner)
 {
     /// <summary>Full path of the file in which the damage shows.</summary>

@@ -25,7 +25,7 @@ internal static class LogVerification
             if (log is not null && header.LogId != log.Id)
             {
                 throw new LogDamagedException(
-                    segments[i].Path, 0, $"this segment belongs to log {header.LogId}, the ones before it to {log.Id}");
+                    segments[i].Path, 0, $"this segment belongs to log {header.LogId}, but the preceding segments belong to {log.Id}");
             }
 
             if (log is not null && header.FirstIndex != log.LastIndex + 1)
@@ -33,7 +33,7 @@ internal static class LogVerification
                 throw new LogDamagedException(
                     segments[i].Path,
                     0,
-                    $"this segment begins with record {header.FirstIndex}, the one before it ends with {log.LastIndex}");
+                    $"this segment starts with record {header.FirstIndex}, but the preceding segment ends with {log.LastIndex}");
             }
 
             var next = i + 1 < segments.Count ? segments[i + 1] : null;
@@ -100,7 +100,7 @@ internal static class LogVerification
         {
             if (!SegmentFile.TryParseFirstIndex(path, out var firstIndex))
             {
-                throw new LogDamagedException(path, 0, "the name of this file is not that of a segment");
+                throw new LogDamagedException(path, 0, "the file name is not a valid segment name");
             }
 
             segments.Add(new SegmentFile(path, firstIndex, 0));
@@ -136,7 +136,7 @@ internal static class LogVerification
         if (header.FirstIndex != segment.FirstIndex)
         {
             throw new LogDamagedException(
-                segment.Path, 0, $"the header says that the first record is {header.FirstIndex}, the file's name says another");
+                segment.Path, 0, $"the header says that the first record is {header.FirstIndex}, which does not match the file name");
         }
 
         if (length != header.SegmentBytes)
@@ -173,13 +173,13 @@ internal static class LogVerification
         if (next is not null && index < next.FirstIndex)
         {
             throw new LogDamagedException(
-                segment.Path, offset, $"there is no valid group with record {index}, but {next.Path} begins with {next.FirstIndex}");
+                segment.Path, offset, $"there is no valid group with record {index}, but {next.Path} starts with {next.FirstIndex}");
         }
 
         if (next is null && reader.FindLaterGroup(index, offset) is { } later)
         {
             throw new LogDamagedException(
-                segment.Path, offset, $"there is no valid group with record {index}, but a later one begins at offset {later}");
+                segment.Path, offset, $"there is no valid group with record {index}, but a later one starts at offset {later}");
         }
 
         var endedOrderly = offset > SegmentHeader.Bytes && lastGroup.IsEndMark;

@@ -45,7 +45,7 @@ internal readonly record struct SegmentHeader(Guid LogId, long FirstIndex, long 
             BinaryPrimitives.ReadInt64LittleEndian(block[SegmentBytesOffset..]));
         if (!block.StartsWith(Magic))
         {
-            return "this is not a log segment: its first bytes are not those of one";
+            return "this is not a log segment: the magic number is missing";
         }
 
         if (BinaryPrimitives.ReadUInt32LittleEndian(block[CrcOffset..]) != Checksum(block))
@@ -54,7 +54,7 @@ internal readonly record struct SegmentHeader(Guid LogId, long FirstIndex, long 
         }
 
         var version = BinaryPrimitives.ReadUInt32LittleEndian(block[VersionOffset..]);
-        return version == Version ? null : $"the segment has format version {version}, this program reads version {Version}";
+        return version == Version ? null : $"the segment has format version {version}, but this release reads version {Version}";
     }
 
     /// <summary>The format version of an intact header of any release; null if the block is not one.</summary>

@@ -78,7 +78,7 @@ public sealed partial class SegmentLog
         {
             if (after > 0)
             {
-                throw new LogDamagedException(directory, 0, $"there is no log here, but the state is at record {after}");
+                throw new LogDamagedException(directory, 0, $"there is no log here, but the store is at record {after}");
             }
 
             return;
@@ -87,7 +87,7 @@ public sealed partial class SegmentLog
         if (found.LastIndex < after)
         {
             throw new LogDamagedException(
-                found.Last.Path, found.TailOffset, $"the log ends with record {found.LastIndex}, but the state is at record {after}");
+                found.Last.Path, found.TailOffset, $"the log ends with record {found.LastIndex}, but the store is at record {after}");
         }
 
         if (found.Segments[0].FirstIndex > after + 1)
@@ -95,7 +95,7 @@ public sealed partial class SegmentLog
             throw new LogDamagedException(
                 found.Segments[0].Path,
                 0,
-                $"the log begins with record {found.Segments[0].FirstIndex}, the state is at record {after}: those between are missing");
+                $"the log starts with record {found.Segments[0].FirstIndex}, but the store is at record {after}: the records in between are missing");
         }
     }
 
@@ -171,7 +171,7 @@ public sealed partial class SegmentLog
         [LoggerMessage(
             11,
             LogLevel.Information,
-            "Opened log {Id} in {Directory}: records {First} to {Last}, {Replayed} of them replayed; ended in order: {EndedOrderly}.")]
+            "Opened log {Id} in {Directory}: records {First} to {Last}, {Replayed} of them replayed; clean shutdown: {EndedOrderly}.")]
         public static partial void Opened(
             ILogger logger, Guid id, string directory, long first, long last, long replayed, bool endedOrderly);
     }

@@ -352,7 +352,7 @@ public sealed partial class SegmentLog : IRecordLog
     {
         if (!_buffer.HasOpenRecord)
         {
-            throw new InvalidOperationException("No record was begun.");
+            throw new InvalidOperationException("No record is in progress.");
         }
     }
 
@@ -360,7 +360,7 @@ public sealed partial class SegmentLog : IRecordLog
     {
         if (_buffer.HasOpenRecord)
         {
-            throw new InvalidOperationException("A record was begun and neither ended nor cancelled.");
+            throw new InvalidOperationException("A record is still in progress: it was neither ended nor canceled.");
         }
     }
 }

@@ -53,7 +53,7 @@ public sealed record SegmentLogOptions
         Require(
             MaxRecordBytes >= 1 && GroupHeader.BytesOfGroup(GroupHeader.RecordBytes(MaxRecordBytes)) <= RoomInEmptySegment(SegmentBytes),
             nameof(MaxRecordBytes),
-            $"must be at least 1 and leave room for the headers in a segment of {SegmentBytes} bytes, but is {MaxRecordBytes}");
+            $"must be at least 1 and leave space for the headers in a segment of {SegmentBytes} bytes, but is {MaxRecordBytes}");
         Require(SpareRetryInterval > TimeSpan.Zero, nameof(SpareRetryInterval), $"must be positive, but is {SpareRetryInterval}");
     }
 

@@ -98,7 +98,7 @@ internal sealed class SegmentReader(ILogFile file, SegmentFile segment, uint see
             }
             catch (IOException e)
             {
-                throw new LogDamagedException(segment.Path, offset, $"{wanted} bytes from here on cannot be read: {e.Message}", e);
+                throw new LogDamagedException(segment.Path, offset, $"cannot read {wanted} bytes at this offset: {e.Message}", e);
             }
 
             _windowOffset = offset;

@@ -320,16 +320,16 @@ internal sealed partial class SpareSegments : IDisposable
 
     private static partial class Log
     {
-        [LoggerMessage(1, LogLevel.Error, "No spare log segment could be prepared in {Directory}; trying again every {Interval}.")]
+        [LoggerMessage(1, LogLevel.Error, "Cannot preallocate a log segment in {Directory}; retrying every {Interval}.")]
         public static partial void SpareFailed(ILogger logger, string directory, TimeSpan interval, Exception exception);
 
-        [LoggerMessage(2, LogLevel.Information, "A spare log segment could be prepared in {Directory} again.")]
+        [LoggerMessage(2, LogLevel.Information, "Preallocation of log segments in {Directory} has recovered.")]
         public static partial void SpareReadyAgain(ILogger logger, string directory);
 
-        [LoggerMessage(3, LogLevel.Warning, "The unfinished log segment {Path} could not be deleted; the next start does it.")]
+        [LoggerMessage(3, LogLevel.Warning, "Could not delete the incomplete log segment {Path}; it will be deleted at the next start.")]
         public static partial void SpareLeftBehind(ILogger logger, string path, Exception exception);
 
-        [LoggerMessage(4, LogLevel.Warning, "The log segment {Path} is no longer needed, but could not be recycled; tried again later.")]
+        [LoggerMessage(4, LogLevel.Warning, "Could not recycle the obsolete log segment {Path}; will retry later.")]
         public static partial void SegmentKept(ILogger logger, string path, Exception exception);
     }
 }

@@ -141,7 +141,7 @@ internal sealed partial class BaseSnapshots : IDisposable
 
     private static partial class Log
     {
-        [LoggerMessage(1, LogLevel.Information, "Made a base snapshot at record {Index}, {Bytes} bytes.")]
+        [LoggerMessage(1, LogLevel.Information, "Wrote a base snapshot at record {Index}, {Bytes} bytes.")]
         public static partial void Made(ILogger logger, long index, long bytes);
 
         [LoggerMessage(2, LogLevel.Warning, "Writing a base snapshot failed and will be retried; the log in the database grows until then: {Reason}")]

@@ -97,7 +97,7 @@ internal sealed partial class Campaign(
 
     private static partial class Log
     {
-        [LoggerMessage(21, LogLevel.Information, "Follows {Holder}, who leads in term {Term}.")]
+        [LoggerMessage(21, LogLevel.Information, "Following leader {Holder} in term {Term}.")]
         public static partial void Follows(ILogger logger, string holder, long term);
     }
 }

@@ -37,7 +37,7 @@ public sealed record LeadershipRow(
             row.GetBoolean(7),
             (ulong)row.GetInt64(8),
             ShownIndex: row.GetInt64(9),
-            LastIndex: row.GetInt64(10))).SingleOrDefault() ?? throw new PostgresUnusableException("the table of leadership is empty: it has been tampered with");
+            LastIndex: row.GetInt64(10))).SingleOrDefault() ?? throw new PostgresUnusableException("the leadership table is empty: it was modified outside Granary");
 
     /// <summary>The last record of the log, in SQL.</summary>
     internal static string LastIndexOf(PostgresDatabase database) => $"(SELECT coalesce(max(index), 0) FROM {database.Log})";

@@ -33,8 +33,8 @@ internal static partial class LogOrigin
         if (Find(session, database) is var origin && origin != id)
         {
             throw id == 0
-                ? new PostgresBehindException($"The log in {database.Place} begins with what was restored, and this replica has been empty before that was there.")
-                : new PostgresUnusableException($"the log in {database.Place} does not begin with what this replica has: the database has lost it, or is another one");
+                ? new PostgresBehindException($"The log in {database.Place} starts from restored or imported data, which this replica does not contain.")
+                : new PostgresUnusableException($"the log in {database.Place} does not start from this replica's initial data: the database has lost that data, or is a different database");
         }
     }
 
@@ -77,18 +77,18 @@ internal static partial class LogOrigin
             if (hasBegun)
             {
                 throw new PostgresUnusableException(
-                    $"this data directory holds what a restore or an import has made, and the log in {database.Place} has begun without it: name a --postgres-schema " +
-                    "that is new, and start this process before the others. To have what is in the database, begin with an empty data directory");
+                    $"this data directory contains restored or imported data, but the log in {database.Place} was started without it: use a new --postgres-schema " +
+                    "and start this member before the others. To use the data in the database instead, start with an empty data directory");
             }
         }
     }
 
     private static partial class Log
     {
-        [LoggerMessage(44, LogLevel.Information, "Waits for whoever else is filling the log in {Place}, or was cut off while doing so.")]
+        [LoggerMessage(44, LogLevel.Information, "Waiting for another process that is initializing the log in {Place}, or was interrupted while doing so.")]
         public static partial void Waits(ILogger logger, string place);
 
-        [LoggerMessage(43, LogLevel.Information, "The log in {Place} begins with what this data directory holds, at revision {Revision}.")]
+        [LoggerMessage(43, LogLevel.Information, "Initialized the log in {Place} from this data directory, at revision {Revision}.")]
         public static partial void Begins(ILogger logger, string place, long revision);
     }
 }

@@ -4,7 +4,7 @@ namespace Granary.Log.Engines.Postgres;
 public sealed class PostgresBehindException(string message) : Exception(message)
 {
     public PostgresBehindException(long appliedIndex, long snapshotIndex)
-        : this($"The log does not go back to record {appliedIndex}, which this replica is at; the newest base snapshot is at record {snapshotIndex}.")
+        : this($"This replica is at record {appliedIndex}, which the log no longer contains; the newest base snapshot is at record {snapshotIndex}.")
     {
     }
 }

@@ -131,7 +131,7 @@ public sealed class PostgresDatabase : IDisposable
     public void Dispose() => _source.Dispose();
 
     /// <summary>The message for a permanent error.</summary>
-    internal string Refusal(Exception exception) => $"{Place} refused a request: {PostgresErrors.Describe(exception)}";
+    internal string Refusal(Exception exception) => $"{Place} rejected a request: {PostgresErrors.Describe(exception)}";
 
     private static NpgsqlDataSource Build(NpgsqlConnectionStringBuilder settings)
     {

@@ -220,10 +220,10 @@ public sealed partial class PostgresLeadership : IDisposable
 
     private static partial class Log
     {
-        [LoggerMessage(20, LogLevel.Information, "Leads {Place} in term {Term}, behind record {LastIndex}.")]
+        [LoggerMessage(20, LogLevel.Information, "Became the leader of {Place} in term {Term}, after record {LastIndex}.")]
         public static partial void Leads(ILogger logger, string place, long term, long lastIndex);
 
-        [LoggerMessage(23, LogLevel.Information, "Reaches {Place} again, and still leads.")]
+        [LoggerMessage(23, LogLevel.Information, "Reconnected to {Place}; this member is still the leader.")]
         public static partial void Reached(ILogger logger, string place);
 
         [LoggerMessage(24, LogLevel.Error, "Lost leadership in term {Term}: {Reason}")]

@@ -20,8 +20,8 @@ public static class PostgresLogReader
         if (through < after)
         {
             throw new PostgresUnusableException(
-                $"the log in {database.Place} ends with record {through}, and this data directory is at record {after}: the database has lost records, " +
-                "or is another one. To go by the database, begin with an empty data directory");
+                $"the log in {database.Place} ends with record {through}, but this data directory is at record {after}: the database has lost records, " +
+                "or is a different database. To use the data in the database, start with an empty data directory");
         }
 
         if (after == 0)
@@ -39,8 +39,8 @@ public static class PostgresLogReader
             if (index == after)
             {
                 isKnown = reader.GetInt64(1) == (long)leaderId ? true : throw new PostgresUnusableException(
-                    $"record {after} of the log in {database.Place} is another one than this data directory has: the database has lost records and gone on, or is another " +
-                    "one. To go by the database, begin with an empty data directory");
+                    $"record {after} of the log in {database.Place} differs from the one in this data directory: the database has lost records and diverged, or is a different " +
+                    "database. To use the data in the database, start with an empty data directory");
                 continue;
             }
 
@@ -60,6 +60,6 @@ public static class PostgresLogReader
 
         throw PostgresSnapshots.Newest(session, database) is { } snapshot && snapshot.Index >= next - 1
             ? new PostgresBehindException(next - 1, snapshot.Index)
-            : new PostgresUnusableException($"the log in {database.Place} has no record {(isKnown ? next : after)}: the table has been tampered with");
+            : new PostgresUnusableException($"the log in {database.Place} has no record {(isKnown ? next : after)}: the table was modified outside Granary");
     }
 }

@@ -108,7 +108,7 @@ public static class PostgresMembers
             ?? throw new PostgresUnusableException("this member has been removed from the cluster");
         return self.Silo == candidate.Silo
             ? self
-            : throw new PostgresUnusableException($"another process has been started under the same name: {self.Process}. Each needs a --name of its own");
+            : throw new PostgresUnusableException($"another process was started with the same name: {self.Process}. Each member needs a unique --name");
     }
 
     /// <summary>Changes one row based on the current members, with the table locked against other changes.</summary>

@@ -189,12 +189,12 @@ public sealed class PostgresRecordLog : IRecordLog
         var row = LeadershipRow.Read(session, _database);
         if ((row.Term, row.LeaderId) != (_leadership.Term, _leadership.LeaderId))
         {
-            _leadership.Depose($"{row.Holder} leads in term {row.Term}");
+            _leadership.Depose($"{row.Holder} is the leader in term {row.Term}");
             ThrowIfOver();
         }
 
         return row.LastIndex == _lastIndex + _staged.Count || (row.LastIndex == _lastIndex ? false : throw new LogFailedException(
-            _database.Place, new InvalidDataException($"It ends with record {row.LastIndex}, though {_lastIndex} was acknowledged: the database has lost records.")));
+            _database.Place, new InvalidDataException($"The log ends with record {row.LastIndex}, but record {_lastIndex} was acknowledged: the database has lost records.")));
     }
 
     private void ThrowIfOver()
@@ -206,7 +206,7 @@ public sealed class PostgresRecordLog : IRecordLog
 
         if (_givenUp.IsCancellationRequested)
         {
-            throw new LogFailedException(_database.Place, new TimeoutException("The database could not be reached before the end."));
+            throw new LogFailedException(_database.Place, new TimeoutException("The database was still unreachable at shutdown."));
         }
     }
 

@@ -134,7 +134,7 @@ internal static class PostgresSchema
             if (version > Steps.Length)
             {
                 throw new PostgresUnusableException(
-                    $"the tables in schema {database.SchemaName} are of version {version}, and this Granary knows {Steps.Length} at most: start one that is as new as the one that made them");
+                    $"the tables in schema {database.SchemaName} have version {version}, but this release supports up to {Steps.Length}: run the release that wrote them, or a newer one");
             }
 
             if (version < Steps.Length)

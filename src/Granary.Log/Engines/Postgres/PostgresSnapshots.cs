@@ -33,7 +33,7 @@ internal static class PostgresSnapshots
         if (found != snapshot.Chunks)
         {
             throw new PostgresUnusableException(
-                $"the base snapshot at record {snapshot.Index} in {database.Place} has {found} chunks of {snapshot.Chunks}: it was replaced meanwhile, or tampered with");
+                $"the base snapshot at record {snapshot.Index} in {database.Place} has {found} of {snapshot.Chunks} chunks: it was replaced while being read, or modified outside Granary");
         }
     }
 

@@ -106,13 +106,13 @@ public static partial class PostgresStart
 
     private static partial class Log
     {
-        [LoggerMessage(40, LogLevel.Information, "Begins from the base snapshot at record {Index} of {Place}, {Chunks} chunks.")]
+        [LoggerMessage(40, LogLevel.Information, "Loading the base snapshot at record {Index} from {Place}, {Chunks} chunks.")]
         public static partial void Fills(ILogger logger, string place, long index, long chunks);
 
-        [LoggerMessage(41, LogLevel.Information, "Has {Done} of {Chunks} chunks.")]
+        [LoggerMessage(41, LogLevel.Information, "Loaded {Done} of {Chunks} chunks.")]
         public static partial void IsFilling(ILogger logger, long done, long chunks);
 
-        [LoggerMessage(42, LogLevel.Information, "Has the base snapshot after {Elapsed}.")]
+        [LoggerMessage(42, LogLevel.Information, "Loaded the base snapshot in {Elapsed}.")]
         public static partial void Filled(ILogger logger, TimeSpan elapsed);
     }
 }

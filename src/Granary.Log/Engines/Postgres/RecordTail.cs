@@ -26,7 +26,7 @@ public sealed class RecordTail(long lastIndex)
         {
             if (first != _last + 1)
             {
-                throw new InvalidOperationException($"Record {first} does not follow on from record {_last}.");
+                throw new InvalidOperationException($"Record {first} does not directly follow record {_last}.");
             }
 
             _records.AddRange(records);

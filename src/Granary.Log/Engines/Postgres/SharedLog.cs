@@ -294,7 +294,7 @@ public sealed partial class SharedLog : ICommitLog, ILeadership, IReplication, I
 
     private static partial class Log
     {
-        [LoggerMessage(1, LogLevel.Critical, "This member cannot use the log any longer: {Reason}")]
+        [LoggerMessage(1, LogLevel.Critical, "This member can no longer use the log: {Reason}")]
         public static partial void Failed(ILogger logger, Exception? exception, string reason);
     }
 }

@@ -49,7 +49,7 @@ internal sealed record ImplicitSubscription(GrainType Type, string Prefix)
                 if (places.StartsWith(asked.Prefix, StringComparison.Ordinal) || asked.Prefix.StartsWith(places, StringComparison.Ordinal))
                 {
                     throw new InvalidOperationException(
-                        $"{one} asks for what changes below '{asked.Prefix}'. How far it was told is noted below '{places}', so that it would be told for ever: ask for a longer prefix.");
+                        $"{one} subscribes to the prefix '{asked.Prefix}', which overlaps the subscription checkpoints under '{places}', so each checkpoint would cause another notification. Use a prefix that does not overlap.");
                 }
 
                 all.Add(new ImplicitSubscription(types.GetGrainType(one), asked.Prefix));

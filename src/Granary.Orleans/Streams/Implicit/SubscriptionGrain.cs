@@ -157,7 +157,7 @@ internal sealed partial class SubscriptionGrain(IGranaryClient client, IOptions<
         {
             // Or it was this one itself, and the answer was lost.
             DeactivateOnIdle();
-            throw new InvalidOperationException($"How far grains were told of '{_subscription.Prefix}' was noted by another one.");
+            throw new InvalidOperationException($"Another activation updated the checkpoint of the subscription to '{_subscription.Prefix}'.");
         }
 
         _notedAt = noted.Revision;
@@ -166,12 +166,12 @@ internal sealed partial class SubscriptionGrain(IGranaryClient client, IOptions<
     private async Task<long> Now(CancellationToken cancellationToken) =>
         (await client.RangeAsync(KeyRange.Prefix(_subscription.Prefix), new RangeOptions { CountOnly = true }, cancellationToken)).Revision;
 
-    [LoggerMessage(1, LogLevel.Warning, "Grains are not told of what changes below '{Prefix}' for a moment.")]
+    [LoggerMessage(1, LogLevel.Warning, "The subscription to '{Prefix}' was interrupted; notifications are delayed until it restarts.")]
     private static partial void LogEnded(ILogger logger, Exception exception, string prefix);
 
-    [LoggerMessage(3, LogLevel.Warning, "A key below '{Prefix}' at revision {Revision} is skipped: the grain key in it is blank or too long.")]
+    [LoggerMessage(3, LogLevel.Warning, "Skipping a key under '{Prefix}' at revision {Revision}: its grain key is blank or too long.")]
     private static partial void LogSkipped(ILogger logger, string prefix, long revision);
 
-    [LoggerMessage(2, LogLevel.Warning, "What has changed below '{Prefix}' was compacted before grains could be told: they are told of all that is there.")]
+    [LoggerMessage(2, LogLevel.Warning, "Changes under '{Prefix}' were compacted before they were delivered; notifying grains of all current keys instead.")]
     private static partial void LogCompacted(ILogger logger, string prefix);
 }

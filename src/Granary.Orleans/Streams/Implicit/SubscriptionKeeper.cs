@@ -55,6 +55,6 @@ internal sealed partial class SubscriptionKeeper(
         }
     }
 
-    [LoggerMessage(1, LogLevel.Warning, "Grains of the type {Type} cannot be told of what changes below '{Prefix}' for a moment.")]
+    [LoggerMessage(1, LogLevel.Warning, "Cannot start the subscription of grain type {Type} to '{Prefix}'; retrying.")]
     private static partial void LogNotAtWork(ILogger logger, Exception exception, GrainType type, string prefix);
 }

@@ -34,7 +34,7 @@ internal sealed class LeanCall(HttpContext http, CallDeadline? deadline) : Serve
     protected override Task WriteResponseHeadersAsyncCore(Metadata responseHeaders) =>
         responseHeaders.Count > 0 ? throw Unsupported() : deadline?.UnlessExpired(SendHeaders) ?? SendHeaders();
 
-    private static NotSupportedException Unsupported() => new("A lean call does not have this. Leave the method to the gRPC library, or add it here.");
+    private static NotSupportedException Unsupported() => new("The lean gRPC path does not support this member. Serve the method through the gRPC library, or implement the member here.");
 
     private Task SendHeaders()
     {

@@ -58,7 +58,7 @@ internal sealed class EventScan(TemporarySpace space, int spoolBytes) : IDisposa
 
         if (AddFromHistory(snapshot, compactedRevision, cancellationToken) != elsewhere)
         {
-            throw new InvalidDataException("events and history of the store do not agree on which pairs were superseded; `granary check` says more");
+            throw new InvalidDataException("the store's events and history disagree about which versions were superseded; run `granary check` for details");
         }
 
         _superseded.Complete();

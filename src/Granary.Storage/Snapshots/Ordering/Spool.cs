@@ -65,7 +65,7 @@ internal sealed class Spool(TemporarySpace space, int bufferBytes) : IDisposable
     {
         if (space.HasRoom?.Invoke() is false)
         {
-            throw new IOException($"there is no room in {space.Directory} beyond what is kept for others");
+            throw new IOException($"{space.Directory} has no free disk space beyond the reserve");
         }
 
         _file ??= Create();

@@ -203,7 +203,7 @@ public sealed unsafe class RocksStore : IStore
             if (BackgroundErrors > errors)
             {
                 // The call itself says nothing of it.
-                throw new IOException($"The files of the store in {_directory} could not all be rewritten: the disk is full, or the file LOG there says why.");
+                throw new IOException($"Could not rewrite all files of the store in {_directory}: the disk may be full; see the file LOG in that directory.");
             }
         }
         finally
