@@ -5,7 +5,18 @@ using Grpc.Core;
 
 namespace Granary.Client;
 
-/// <summary>A client of servers that speak the etcd v3 API: Granary, and etcd from 3.4 on. One serves a whole process.</summary>
+/// <summary>
+/// A client for servers that implement the etcd v3 API: Granary, and etcd 3.4 or later. It is thread-safe; share one instance across the
+/// process.
+/// </summary>
+/// <example>
+/// <code>
+/// await using var client = new GranaryClient("http://localhost:2379");
+/// await client.PutAsync("greeting", "hello");
+/// var greeting = await client.GetAsync("greeting");
+/// Console.WriteLine(greeting?.Value);
+/// </code>
+/// </example>
 public sealed class GranaryClient : IGranaryClient, IDisposable
 {
     internal static readonly RangeOptions RangeDefaults = new();
@@ -15,15 +26,15 @@ public sealed class GranaryClient : IGranaryClient, IDisposable
     private readonly ICalls _calls;
     private readonly TimeProvider _time;
 
-    /// <summary>A client by gRPC. It connects when it is first called.</summary>
-    /// <exception cref="ArgumentException">An option is missing or wrong; the message names it.</exception>
+    /// <summary>Creates a gRPC client. It connects on the first call.</summary>
+    /// <exception cref="ArgumentException">An option is missing or invalid. The message names it.</exception>
     public GranaryClient(GranaryClientOptions options)
         : this(new GrpcCalls(options ?? throw new ArgumentNullException(nameof(options)), TimeProvider.System), TimeProvider.System)
     {
     }
 
-    /// <summary>A client by gRPC, of servers at addresses such as <c>http://localhost:2379</c>.</summary>
-    /// <exception cref="ArgumentException">There is no address, or one is none.</exception>
+    /// <summary>Creates a gRPC client for endpoints such as <c>http://localhost:2379</c>.</summary>
+    /// <exception cref="ArgumentException">No endpoint is given, or one is not a valid address.</exception>
     public GranaryClient(params string[] endpoints)
         : this(Options(endpoints))
     {
@@ -87,7 +98,7 @@ public sealed class GranaryClient : IGranaryClient, IDisposable
     public async IAsyncEnumerable<WatchUpdate> WatchAsync(
         KeyRange range, WatchOptions? options = null, [EnumeratorCancellation] CancellationToken cancellationToken = default)
     {
-        // Each enumeration is a watch of its own.
+        // Each enumeration starts a separate watch.
         await foreach (var update in new Watching(_calls, range, options ?? new WatchOptions(), _time).Run(cancellationToken).ConfigureAwait(false))
         {
             yield return update;
@@ -152,21 +163,21 @@ public sealed class GranaryClient : IGranaryClient, IDisposable
     public async Task<ServerStatus> GetStatusAsync(CancellationToken cancellationToken = default) =>
         ServerStatus.Of(await _calls.Ask(UnaryMethods.Status, new StatusRequest(), cancellationToken).ConfigureAwait(false));
 
-    /// <summary>Closes the connections. What is under way ends with an error.</summary>
+    /// <summary>Closes the connections. Calls in progress fail.</summary>
     public ValueTask DisposeAsync()
     {
         Dispose();
         return ValueTask.CompletedTask;
     }
 
-    /// <summary>Closes the connections. What is under way ends with an error.</summary>
+    /// <summary>Closes the connections. Calls in progress fail.</summary>
     public void Dispose() => _calls.Dispose();
 
     private async Task<(long Id, TimeSpan Granted, long Asked)> Grant(TimeSpan timeToLive, CancellationToken cancellationToken)
     {
         ArgumentOutOfRangeException.ThrowIfLessThanOrEqual(timeToLive, TimeSpan.Zero);
 
-        // The id is ours, so that a grant whose answer is lost can be asked for again.
+        // The client chooses the ID, so the grant can be retried if its response is lost.
         var request = new LeaseGrantRequest { ID = Random.Shared.NextInt64(1, long.MaxValue), TTL = (long)Math.Ceiling(timeToLive.TotalSeconds) };
         var asked = _time.GetTimestamp();
         try
@@ -179,10 +190,10 @@ public sealed class GranaryClient : IGranaryClient, IDisposable
         }
         catch (GranaryException exception) when (exception is { StatusCode: StatusCode.FailedPrecondition, Message: "etcdserver: lease already exists" })
         {
-            // An attempt before has granted it, and its answer was lost.
+            // An earlier attempt granted the lease, and its response was lost.
         }
 
-        // It may have been granted at any time since it was first asked for. A renewal says anew from when it has its whole time.
+        // The lease may have been granted at any time since the first attempt. A renewal establishes a known start for its TTL.
         asked = _time.GetTimestamp();
         var renewed = await RenewLeaseAsync(request.ID, cancellationToken).ConfigureAwait(false) ?? throw new LeaseLostException(request.ID);
         return (request.ID, renewed, asked);

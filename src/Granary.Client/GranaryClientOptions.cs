@@ -2,40 +2,48 @@ using System.Security.Cryptography.X509Certificates;
 
 namespace Granary.Client;
 
-/// <summary>Where the servers are, and how they are called.</summary>
+/// <summary>The endpoints, credentials and timeouts of a client.</summary>
 public sealed class GranaryClientOptions
 {
-    // What timers take.
+    // The longest delay that timers accept.
     private static readonly TimeSpan LongestTimeout = TimeSpan.FromMilliseconds(int.MaxValue);
 
-    /// <summary>The servers' addresses, such as <c>http://10.0.0.1:2379</c>; <c>https</c> asks for TLS. Calls go to them in turn, and pass over one that does not answer.</summary>
+    /// <summary>
+    /// The addresses of the servers, such as <c>http://10.0.0.1:2379</c>. Use <c>https</c> for TLS. Calls are distributed round-robin and
+    /// skip endpoints that do not respond.
+    /// </summary>
     public IList<string> Endpoints { get; } = [];
 
-    /// <summary>The user, where the servers ask for one; a token is got and renewed as needed.</summary>
+    /// <summary>The user name, if the servers require authentication. The client obtains and renews auth tokens automatically.</summary>
     public string? UserName { get; set; }
 
     /// <summary>The user's password.</summary>
     public string? Password { get; set; }
 
-    /// <summary>The certificate by which this client is known, with its private key.</summary>
+    /// <summary>The client certificate for mutual TLS, including its private key.</summary>
     public X509Certificate2? ClientCertificate { get; set; }
 
-    /// <summary>The authorities that the servers' certificates come from; empty: those that the system trusts.</summary>
+    /// <summary>The CA certificates that verify the servers' certificates. If empty, the system's trust store is used.</summary>
     public X509Certificate2Collection TrustedAuthorities { get; } = [];
 
-    /// <summary>How long a call is tried, at all servers together.</summary>
+    /// <summary>The timeout of a call, including all retries on all endpoints. The default is 10 seconds.</summary>
     public TimeSpan CallTimeout { get; set; } = TimeSpan.FromSeconds(10);
 
-    /// <summary>How long it takes at most until a server counts as away that does not take a connection.</summary>
+    /// <summary>The timeout for connecting to an endpoint, after which it counts as unavailable. The default is 3 seconds.</summary>
     public TimeSpan ConnectTimeout { get; set; } = TimeSpan.FromSeconds(3);
 
-    /// <summary>After how long without a word of the server it is asked for one, while calls or watches are open.</summary>
+    /// <summary>
+    /// How long a connection with open calls or watches may receive nothing before the client sends a keep-alive ping. The default is 10
+    /// seconds.
+    /// </summary>
     public TimeSpan KeepAlivePingDelay { get; set; } = TimeSpan.FromSeconds(10);
 
-    /// <summary>How long the server has to say it.</summary>
+    /// <summary>
+    /// How long the client waits for the response to a keep-alive ping before it closes the connection. The default is 5 seconds.
+    /// </summary>
     public TimeSpan KeepAlivePingTimeout { get; set; } = TimeSpan.FromSeconds(5);
 
-    /// <exception cref="ArgumentException">Something is missing or wrong; the message names it.</exception>
+    /// <exception cref="ArgumentException">An option is missing or invalid. The message names it.</exception>
     internal void Validate()
     {
         if (Endpoints.Count == 0)

@@ -2,14 +2,14 @@ using Grpc.Core;
 
 namespace Granary.Client;
 
-/// <summary>The server has refused a call, or has not answered it.</summary>
+/// <summary>The server rejected a request or did not respond to it.</summary>
 public class GranaryException : Exception
 {
     /// <summary>Creates the exception.</summary>
-    /// <param name="message">What the server said; <c>etcdserver: …</c> where it has a word of its own for it.</param>
-    /// <param name="statusCode">The kind.</param>
-    /// <param name="mayHaveHappened">Whether the call was a write that may have been done, or may be done yet.</param>
-    /// <param name="innerException">What was seen of it.</param>
+    /// <param name="message">The error message. etcd's own errors start with <c>etcdserver:</c>.</param>
+    /// <param name="statusCode">The gRPC status code.</param>
+    /// <param name="mayHaveHappened">Whether the request was a write whose outcome is unknown.</param>
+    /// <param name="innerException">The cause.</param>
     public GranaryException(string message, StatusCode statusCode, bool mayHaveHappened, Exception? innerException = null)
         : base(message, innerException)
     {
@@ -17,13 +17,16 @@ public class GranaryException : Exception
         SetNumber(nameof(MayHaveHappened), mayHaveHappened ? 1 : 0);
     }
 
-    /// <summary>The kind, by gRPC's codes.</summary>
+    /// <summary>The gRPC status code.</summary>
     public StatusCode StatusCode => (StatusCode)GetNumber(nameof(StatusCode));
 
-    /// <summary>Whether the call was a write of which nobody knows: it is done, will be done within the server's request timeout, or is not.</summary>
+    /// <summary>
+    /// Whether the request was a write whose outcome is unknown: it may have been applied, may still be applied within the server's request
+    /// timeout, or may never be.
+    /// </summary>
     public bool MayHaveHappened => GetNumber(nameof(MayHaveHappened)) != 0;
 
-    /// <summary>Whether the same may be answered a while later, or by another server.</summary>
+    /// <summary>Whether the error is transient: a retry may succeed later or on another server.</summary>
     internal bool IsPassing => StatusCode is StatusCode.Unavailable or StatusCode.DeadlineExceeded;
 
     // The properties are kept in Data, because Orleans' exception codec transmits Data but no fields.

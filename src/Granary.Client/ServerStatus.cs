@@ -2,17 +2,21 @@ using Granary.Protos;
 
 namespace Granary.Client;
 
-/// <summary>What a server says of itself.</summary>
-/// <param name="Version">The version of the API's implementation.</param>
-/// <param name="MemberId">Which it is.</param>
-/// <param name="LeaderId">Which one leads; 0: none that is known.</param>
-/// <param name="Term">The term of leadership.</param>
+/// <summary>The status of a server.</summary>
+/// <param name="Version">The etcd version that the server reports.</param>
+/// <param name="MemberId">The server's member ID.</param>
+/// <param name="LeaderId">The member ID of the leader, or 0 if no leader is known.</param>
+/// <param name="Term">The current leader term.</param>
 /// <param name="Revision">The revision of the store.</param>
-/// <param name="DatabaseBytes">How many bytes the store takes.</param>
-/// <param name="DatabaseBytesInUse">How many of them are in use; <see cref="IGranaryAdministration.DefragmentAsync(CancellationToken)"/> gives the others back.</param>
-/// <param name="QuotaBytes">How many bytes the store may take; 0 where it does not say so: an etcd before 3.6, or one that was started without a quota.</param>
-/// <param name="IsLearner">Whether it follows only.</param>
-/// <param name="Errors">What is wrong with it.</param>
+/// <param name="DatabaseBytes">The size of the store, in bytes.</param>
+/// <param name="DatabaseBytesInUse">
+/// The number of those bytes in use. <see cref="IGranaryAdministration.DefragmentAsync(CancellationToken)"/> reclaims the rest.
+/// </param>
+/// <param name="QuotaBytes">
+/// The storage quota in bytes, or 0 if the server does not report one: etcd before 3.6, or a server started without a quota.
+/// </param>
+/// <param name="IsLearner">Whether the server is a learner.</param>
+/// <param name="Errors">The errors and alarms that the server reports.</param>
 public sealed record ServerStatus(
     string Version,
     ulong MemberId,

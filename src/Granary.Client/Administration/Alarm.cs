@@ -1,6 +1,6 @@
 namespace Granary.Client;
 
-/// <summary>An alarm that a member has raised.</summary>
-/// <param name="MemberId">Which member.</param>
-/// <param name="Kind">What is wrong.</param>
+/// <summary>An alarm raised by a member.</summary>
+/// <param name="MemberId">The ID of the member that raised the alarm.</param>
+/// <param name="Kind">The type of the alarm.</param>
 public sealed record Alarm(ulong MemberId, AlarmKind Kind);

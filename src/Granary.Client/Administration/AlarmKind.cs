@@ -1,11 +1,11 @@
 namespace Granary.Client;
 
-/// <summary>What an alarm is about.</summary>
+/// <summary>The type of an alarm.</summary>
 public enum AlarmKind
 {
-    /// <summary>There is no space: writes that take some are refused.</summary>
+    /// <summary>The storage quota or the disk is exhausted. Writes that need space are rejected.</summary>
     NoSpace = 1,
 
-    /// <summary>The replicas of members differ: nothing is served.</summary>
+    /// <summary>A member's replica differs from the others. Requests are rejected.</summary>
     Corrupt = 2,
 }

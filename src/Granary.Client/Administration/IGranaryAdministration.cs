@@ -1,107 +1,125 @@
 namespace Granary.Client;
 
-/// <summary>What an operator does: members of the cluster, alarms, space, users and what they may do. With authentication on, most of it is for users of the role <c>root</c>.</summary>
-/// <remarks>Each throws <see cref="GranaryException"/> where it is refused, or has no answer.</remarks>
+/// <summary>
+/// Administers a cluster: members, alarms, disk space, users, roles and permissions. When authentication is enabled, most operations
+/// require the <c>root</c> role.
+/// </summary>
+/// <remarks>Every method throws <see cref="GranaryException"/> if the server rejects the request or does not respond in time.</remarks>
+/// <example>
+/// <code>
+/// var admin = client.Administration;
+/// await admin.AddRoleAsync("reader");
+/// await admin.GrantPermissionAsync("reader", new Permission(KeyRange.Prefix("config/"), PermissionKind.Read));
+/// await admin.AddUserAsync("app", password);
+/// await admin.GrantRoleAsync("app", "reader");
+/// </code>
+/// </example>
 public interface IGranaryAdministration
 {
-    /// <summary>The members of the cluster.</summary>
+    /// <summary>Lists the members of the cluster.</summary>
     Task<IReadOnlyList<Member>> ListMembersAsync(CancellationToken cancellationToken = default);
 
-    /// <summary>Lets another member join.</summary>
-    /// <param name="peerUrls">Where others will find it.</param>
-    /// <param name="isLearner">Whether it follows only, and has no voice.</param>
-    /// <param name="cancellationToken">Gives up.</param>
-    /// <returns>The member; it has a name once it has been started.</returns>
+    /// <summary>Adds a member to the cluster.</summary>
+    /// <param name="peerUrls">The URLs at which the other members will reach the new member.</param>
+    /// <param name="isLearner">Whether to add it as a learner, which replicates the log but cannot vote or become the leader.</param>
+    /// <param name="cancellationToken">A token that cancels the request.</param>
+    /// <returns>The new member. Its name is empty until it has started.</returns>
     Task<Member> AddMemberAsync(IEnumerable<string> peerUrls, bool isLearner = false, CancellationToken cancellationToken = default);
 
-    /// <summary>Removes a member, which ends.</summary>
+    /// <summary>Removes a member from the cluster. The member's process exits.</summary>
     Task RemoveMemberAsync(ulong memberId, CancellationToken cancellationToken = default);
 
-    /// <summary>Says where others find a member.</summary>
+    /// <summary>Changes the peer URLs of a member.</summary>
     Task UpdateMemberAsync(ulong memberId, IEnumerable<string> peerUrls, CancellationToken cancellationToken = default);
 
-    /// <summary>Makes a learner a member like the others.</summary>
+    /// <summary>Promotes a learner to a full member.</summary>
     Task PromoteMemberAsync(ulong memberId, CancellationToken cancellationToken = default);
 
-    /// <summary>Has another member lead. Only the leader can do that: of several servers each is asked until one is it. A client within the cluster asks its own silo.</summary>
-    /// <param name="memberId">Who is to lead; a learner cannot.</param>
-    /// <param name="cancellationToken">Gives up.</param>
+    /// <summary>
+    /// Transfers leadership to another member. Only the leader accepts this request, so the client tries each endpoint until it reaches the
+    /// leader. An in-cluster client sends it to its own silo.
+    /// </summary>
+    /// <param name="memberId">The ID of the new leader, which must not be a learner.</param>
+    /// <param name="cancellationToken">A token that cancels the request.</param>
     Task MoveLeaderAsync(ulong memberId, CancellationToken cancellationToken = default);
 
     /// <summary>
-    /// Gives the space of what is deleted and compacted back to the disk, on the server that is asked: one of the client's, so each member needs a client of
-    /// its own. An etcd does nothing else meanwhile.
+    /// Reclaims the disk space of deleted and compacted data on the server that receives the request. That is any one of the client's
+    /// endpoints, so use a separate client for each member. etcd blocks other requests while it defragments.
     /// </summary>
-    /// <remarks>Of a large store it takes minutes: the client's <see cref="GranaryClientOptions.CallTimeout"/> has to allow them. When that is over, the server goes on.</remarks>
+    /// <remarks>
+    /// A large store takes minutes, so set <see cref="GranaryClientOptions.CallTimeout"/> accordingly. The server continues to defragment
+    /// after the call times out.
+    /// </remarks>
     Task DefragmentAsync(CancellationToken cancellationToken = default);
 
-    /// <summary>A checksum of all pairs as they are at a revision, on the server that is asked.</summary>
-    /// <param name="revision">The revision; 0: the newest.</param>
-    /// <param name="cancellationToken">Gives up.</param>
-    /// <exception cref="CompactedException">The revision is compacted.</exception>
+    /// <summary>Computes a hash of all key-values at a revision, on the server that receives the request.</summary>
+    /// <param name="revision">The revision, or 0 for the latest.</param>
+    /// <param name="cancellationToken">A token that cancels the request.</param>
+    /// <exception cref="CompactedException">The revision has been compacted.</exception>
     Task<KeyspaceHash> HashKeysAsync(long revision = 0, CancellationToken cancellationToken = default);
 
     /// <summary>
-    /// A checksum of all that the server has stored which is asked. It changes with every write: servers are compared by
-    /// <see cref="HashKeysAsync(long, CancellationToken)"/>.
+    /// Computes a hash of the entire store of the server that receives the request. The hash changes with every write; to compare members,
+    /// use <see cref="HashKeysAsync(long, CancellationToken)"/>.
     /// </summary>
     Task<uint> HashStoreAsync(CancellationToken cancellationToken = default);
 
-    /// <summary>The alarms that are up.</summary>
+    /// <summary>Lists the active alarms.</summary>
     Task<IReadOnlyList<Alarm>> ListAlarmsAsync(CancellationToken cancellationToken = default);
 
-    /// <summary>Takes an alarm down.</summary>
-    /// <returns>Whether it was up.</returns>
+    /// <summary>Disarms an alarm.</summary>
+    /// <returns>Whether the alarm was active.</returns>
     Task<bool> DisarmAsync(Alarm alarm, CancellationToken cancellationToken = default);
 
-    /// <summary>Whether calls are asked who makes them.</summary>
+    /// <summary>Returns whether authentication is enabled.</summary>
     Task<bool> IsAuthenticationEnabledAsync(CancellationToken cancellationToken = default);
 
-    /// <summary>Has all calls asked who makes them. There is a user <c>root</c> with the role <c>root</c> before.</summary>
+    /// <summary>Enables authentication. The user <c>root</c> must already exist and have the <c>root</c> role.</summary>
     Task EnableAuthenticationAsync(CancellationToken cancellationToken = default);
 
-    /// <summary>Has nobody asked any more.</summary>
+    /// <summary>Disables authentication.</summary>
     Task DisableAuthenticationAsync(CancellationToken cancellationToken = default);
 
-    /// <summary>The names of all users.</summary>
+    /// <summary>Lists the names of all users.</summary>
     Task<IReadOnlyList<string>> ListUsersAsync(CancellationToken cancellationToken = default);
 
     /// <summary>Adds a user.</summary>
     /// <param name="name">The user's name.</param>
-    /// <param name="password">The password; null: the user is known by a certificate alone.</param>
-    /// <param name="cancellationToken">Gives up.</param>
+    /// <param name="password">The password, or null for a user who authenticates only with a client certificate.</param>
+    /// <param name="cancellationToken">A token that cancels the request.</param>
     Task AddUserAsync(string name, string? password, CancellationToken cancellationToken = default);
 
     /// <summary>Removes a user.</summary>
     Task RemoveUserAsync(string name, CancellationToken cancellationToken = default);
 
-    /// <summary>Gives a user another password.</summary>
+    /// <summary>Changes a user's password.</summary>
     Task ChangePasswordAsync(string name, string password, CancellationToken cancellationToken = default);
 
-    /// <summary>The roles that a user has.</summary>
+    /// <summary>Lists the roles of a user.</summary>
     Task<IReadOnlyList<string>> GetRolesOfAsync(string user, CancellationToken cancellationToken = default);
 
-    /// <summary>Gives a user a role.</summary>
+    /// <summary>Grants a role to a user.</summary>
     Task GrantRoleAsync(string user, string role, CancellationToken cancellationToken = default);
 
-    /// <summary>Takes a role from a user.</summary>
+    /// <summary>Revokes a role from a user.</summary>
     Task RevokeRoleAsync(string user, string role, CancellationToken cancellationToken = default);
 
-    /// <summary>The names of all roles.</summary>
+    /// <summary>Lists the names of all roles.</summary>
     Task<IReadOnlyList<string>> ListRolesAsync(CancellationToken cancellationToken = default);
 
-    /// <summary>Adds a role, which may do nothing yet.</summary>
+    /// <summary>Adds a role with no permissions.</summary>
     Task AddRoleAsync(string role, CancellationToken cancellationToken = default);
 
-    /// <summary>Removes a role, also from the users who have it.</summary>
+    /// <summary>Removes a role and revokes it from all users.</summary>
     Task RemoveRoleAsync(string role, CancellationToken cancellationToken = default);
 
-    /// <summary>What a role may do.</summary>
+    /// <summary>Lists the permissions of a role.</summary>
     Task<IReadOnlyList<Permission>> GetPermissionsAsync(string role, CancellationToken cancellationToken = default);
 
-    /// <summary>Lets a role do something; the same keys may have been permitted otherwise before.</summary>
+    /// <summary>Grants a permission to a role. The role may already have another permission for the same keys.</summary>
     Task GrantPermissionAsync(string role, Permission permission, CancellationToken cancellationToken = default);
 
-    /// <summary>Takes a permission from a role: the one of exactly these keys.</summary>
+    /// <summary>Revokes a role's permission for exactly this key range.</summary>
     Task RevokePermissionAsync(string role, KeyRange keys, CancellationToken cancellationToken = default);
 }

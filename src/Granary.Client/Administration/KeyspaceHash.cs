@@ -3,16 +3,16 @@ using Granary.Protos;
 namespace Granary.Client;
 
 /// <summary>
-/// A checksum of the pairs of one member. Members of a cluster that have the same pairs have the same <paramref name="Hash"/>, if
-/// <paramref name="Revision"/> and <paramref name="CompactRevision"/> are the same too. An etcd and a Granary reckon it differently.
+/// A hash of one member's key-values. Members with the same data report the same <paramref name="Hash"/> if <paramref name="Revision"/> and
+/// <paramref name="CompactRevision"/> are also equal. Hashes from etcd and from Granary are not comparable.
 /// </summary>
-/// <param name="MemberId">Whose pairs.</param>
-/// <param name="Hash">The checksum.</param>
-/// <param name="Revision">As of when.</param>
-/// <param name="CompactRevision">The revision that the member was last compacted to; -1 or 0: none.</param>
+/// <param name="MemberId">The ID of the member that computed the hash.</param>
+/// <param name="Hash">The hash.</param>
+/// <param name="Revision">The revision that was hashed.</param>
+/// <param name="CompactRevision">The revision of the member's last compaction, or -1 or 0 if there was none.</param>
 public sealed record KeyspaceHash(ulong MemberId, uint Hash, long Revision, long CompactRevision)
 {
-    // Before 3.6 an etcd does not say which revision it has taken.
+    // etcd before 3.6 does not report which revision it hashed.
     internal static KeyspaceHash Of(HashKVResponse response, long asked) => new(
         response.Header.MemberId,
         response.Hash,

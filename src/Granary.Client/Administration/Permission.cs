@@ -1,6 +1,6 @@
 namespace Granary.Client;
 
-/// <summary>What may be done with some keys.</summary>
-/// <param name="Keys">Which keys.</param>
-/// <param name="Kind">What.</param>
+/// <summary>A permission to access a key range.</summary>
+/// <param name="Keys">The key range.</param>
+/// <param name="Kind">The type of access.</param>
 public sealed record Permission(KeyRange Keys, PermissionKind Kind);

@@ -1,14 +1,14 @@
 namespace Granary.Client;
 
-/// <summary>What may be done.</summary>
+/// <summary>The type of access that a permission grants.</summary>
 public enum PermissionKind
 {
-    /// <summary>Reading and watching.</summary>
+    /// <summary>Read and watch keys.</summary>
     Read = 0,
 
-    /// <summary>Writing and deleting.</summary>
+    /// <summary>Put and delete keys.</summary>
     Write = 1,
 
-    /// <summary>Both.</summary>
+    /// <summary>Read, watch, put and delete keys.</summary>
     ReadWrite = 2,
 }

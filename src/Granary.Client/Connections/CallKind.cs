@@ -1,14 +1,14 @@
 namespace Granary.Client.Connections;
 
-/// <summary>What may be done with a call whose answer is lost.</summary>
+/// <summary>Whether a call may be retried after its response is lost.</summary>
 internal enum CallKind
 {
-    /// <summary>It changes nothing: it is made again.</summary>
+    /// <summary>Changes nothing, so it is retried.</summary>
     Read,
 
-    /// <summary>It comes to the same when it is done twice: it is made again.</summary>
+    /// <summary>Idempotent, so it is retried.</summary>
     RepeatableWrite,
 
-    /// <summary>Nobody knows whether it is done: it is not made again.</summary>
+    /// <summary>Not idempotent and its outcome is unknown, so it is not retried.</summary>
     Write,
 }

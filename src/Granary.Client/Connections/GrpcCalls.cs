@@ -6,16 +6,16 @@ using Grpc.Core;
 
 namespace Granary.Client.Connections;
 
-/// <summary>The calls of the API by gRPC.</summary>
+/// <summary>Makes the API's calls over gRPC, with failover, retries and token renewal.</summary>
 internal sealed class GrpcCalls : ICalls
 {
-    // etcd ends a watch with this when its server has lost the others: it is resumed at another one.
+    // With this header etcd ends a watch when its member has no leader, so the watch can resume on another endpoint.
     private static readonly Metadata.Entry RequiresLeader = new("hasleader", "true");
 
-    // Before a server is asked once more that does not lead, or that had no answer.
+    // The delay before retrying an endpoint that is not the leader or did not respond.
     private static readonly TimeSpan Rest = TimeSpan.FromMilliseconds(100);
 
-    // A token that was just got may be unknown to a server that has just joined; more often it is something else.
+    // A member that has just joined may not know a new token. Repeated rejections usually have another cause.
     private const int MaxRenewals = 3;
 
     private readonly Endpoints _endpoints;
@@ -43,7 +43,7 @@ internal sealed class GrpcCalls : ICalls
         var mayBeDone = false;
         HashSet<Endpoint>? followers = null;
 
-        // Less is not worth an attempt: it would end by the deadline, and nobody would know what it has done.
+        // With less time left, an attempt would probably hit the deadline and leave its outcome unknown.
         var leastTime = timeout / 10;
         for (var attempt = 1; ; attempt++)
         {
@@ -81,7 +81,7 @@ internal sealed class GrpcCalls : ICalls
                 mayBeDone |= isSent && Failures.LeavesOpen(exception);
                 if (Failures.IsOfServer(exception) || exception.StatusCode == StatusCode.DeadlineExceeded)
                 {
-                    // Whoever has failed to give a token is known by then.
+                    // If the token request failed, its endpoint has already been marked as failed.
                     if (headers is not null)
                     {
                         _endpoints.Failed(endpoint);
@@ -111,7 +111,7 @@ internal sealed class GrpcCalls : ICalls
 
         TimeSpan Left() => timeout - _time.GetElapsedTime(start);
 
-        // A server that says nothing at all leaves time for another one, if there is one that may be asked.
+        // A retryable attempt gets half of the timeout, so that an unresponsive server leaves time for another endpoint.
         TimeSpan TimeOfAttempt(bool mayBeRepeated) => mayBeRepeated && _endpoints.Count > 1 && timeout / 2 < Left() ? timeout / 2 : Left();
     }
 
@@ -131,7 +131,7 @@ internal sealed class GrpcCalls : ICalls
 
     public async IAsyncEnumerable<SnapshotResponse> Snapshot(SnapshotRequest request, [EnumeratorCancellation] CancellationToken cancellationToken)
     {
-        // Until its first piece is there, it is a call that may be made again, of another server and with another token.
+        // Until the first chunk arrives, the call can be retried on another endpoint and with a new token.
         var start = _time.GetTimestamp();
         var renewals = 0;
         while (true)
@@ -228,7 +228,7 @@ internal sealed class GrpcCalls : ICalls
         }
     }
 
-    // A stream that is cut while its first request is on its way may end with what the wire said, not with a status.
+    // A stream that breaks while its first request is being sent may throw a transport exception instead of returning a status.
     private static bool IsOfWire(Exception exception) => exception is IOException or HttpRequestException || exception is InvalidOperationException and not ObjectDisposedException;
 
     private GranaryException Broken(Endpoint endpoint, Metadata? headers, Exception exception)

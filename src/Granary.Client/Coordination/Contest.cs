@@ -1,8 +1,8 @@
 namespace Granary.Client;
 
 /// <summary>
-/// Who waits below a name has a key there, attached to a lease; who has the oldest one is first. Keys are as etcd's own clients make them, so that
-/// all of them wait for each other.
+/// One contender for a lock or an election. Each contender creates a key under the name, attached to its lease, and the key with the lowest
+/// create revision wins. The keys have the format of etcd's own clients, so all clients exclude each other.
 /// </summary>
 internal sealed class Contest(IGranaryClient client, Bytes name, GranaryLease lease)
 {
@@ -13,14 +13,14 @@ internal sealed class Contest(IGranaryClient client, Bytes name, GranaryLease le
 
     public Bytes Key { get; } = name.With($"/{lease.Id:x}");
 
-    /// <summary>When its key came to be: a number that only grows from one who was first to the next.</summary>
+    /// <summary>The create revision of this contender's key. It increases from each winner to the next.</summary>
     public long Revision => _entered;
 
-    /// <summary>The keys of all who wait below a name.</summary>
+    /// <summary>The range of all contenders' keys for a name.</summary>
     public static KeyRange All(Bytes name) => KeyRange.Prefix(name.With("/"));
 
-    /// <summary>Comes to have a key. It comes to the same however often it is done.</summary>
-    /// <returns>Whether it is the first at once.</returns>
+    /// <summary>Creates this contender's key. Idempotent.</summary>
+    /// <returns>Whether this contender is already first.</returns>
     public async Task<bool> Enter(Bytes value, CancellationToken cancellationToken)
     {
         var oldest = Op.Range(_all, new RangeOptions { Limit = 1, SortBy = SortTarget.CreateRevision });
@@ -35,8 +35,8 @@ internal sealed class Contest(IGranaryClient client, Bytes name, GranaryLease le
         return entered.Results[1].Range!.KeyValues[0].Key == Key;
     }
 
-    /// <summary>Waits until it is the first. Nothing but the end of its lease takes its place from it.</summary>
-    /// <exception cref="LeaseLostException">It has no key any more.</exception>
+    /// <summary>Waits until this contender is first. It keeps its position for as long as its key exists.</summary>
+    /// <exception cref="LeaseLostException">Its key no longer exists.</exception>
     public async Task WaitUntilFirst(CancellationToken cancellationToken)
     {
         var options = new RangeOptions { MaxCreateRevision = _entered, SortBy = SortTarget.CreateRevision, Descending = true, Limit = 2 };

@@ -2,50 +2,83 @@ using System.Runtime.CompilerServices;
 
 namespace Granary.Client;
 
-/// <summary>Locks and elections. They are those of <c>etcdctl lock</c> and <c>etcdctl elect</c>: who uses these waits for who uses those.</summary>
+/// <summary>
+/// Distributed locks and leader elections. They use the same keys as <c>etcdctl lock</c> and <c>etcdctl elect</c>, so both kinds of client
+/// exclude each other.
+/// </summary>
 public static class GranaryCoordination
 {
-    /// <summary>How long a lock or leadership outlives its holder, unless another time is asked for.</summary>
+    /// <summary>The default TTL of a lock or leadership: how long it remains held after its holder crashes or disconnects.</summary>
     public static TimeSpan DefaultTimeToLive { get; } = TimeSpan.FromSeconds(15);
 
     private static readonly TimeSpan LongestGoodbye = TimeSpan.FromSeconds(1);
 
-    /// <summary>Waits for a lock, in the order in which it was asked for.</summary>
+    /// <summary>Acquires a lock, waiting until it is free. Waiters acquire it in the order of their requests.</summary>
     /// <param name="client">The client.</param>
-    /// <param name="name">What is locked. All keys that begin with it and a slash are the lock's, so another lock's name does not begin so either.</param>
-    /// <param name="timeToLive">How long the lock outlives its holder; null: <see cref="DefaultTimeToLive"/>.</param>
-    /// <param name="cancellationToken">Gives up, and the place in the queue.</param>
-    /// <exception cref="LeaseLostException">The server could not be reached for the whole time while it was waited for.</exception>
+    /// <param name="name">
+    /// The name of the lock. The lock owns all keys that start with this name and a slash, so no other lock's name may start that way.
+    /// </param>
+    /// <param name="timeToLive">
+    /// How long the lock remains held after its holder crashes or disconnects, or null for <see cref="DefaultTimeToLive"/>.
+    /// </param>
+    /// <param name="cancellationToken">A token that cancels the wait and leaves the queue.</param>
+    /// <returns>The lock. Dispose of it to release it.</returns>
+    /// <exception cref="LeaseLostException">
+    /// The waiter's lease was lost, for example because no server was reachable for its TTL.
+    /// </exception>
+    /// <example>
+    /// <code>
+    /// await using var held = await client.LockAsync("locks/report");
+    /// // The write is applied only if the lock is still held.
+    /// await client.Txn().If(When.Exists(held.Key)).Then(Op.Put("report", "done")).CommitAsync(held.Lost);
+    /// </code>
+    /// </example>
     public static async Task<HeldLock> LockAsync(
         this IGranaryClient client, Bytes name, TimeSpan? timeToLive = null, CancellationToken cancellationToken = default) =>
         (await Hold(client, name, timeToLive, waits: true, default, static (_, lease, key, revision) => new HeldLock(lease, key, revision), cancellationToken).ConfigureAwait(false))!;
 
-    /// <summary>Takes a lock if it is free.</summary>
+    /// <summary>Acquires a lock if it is free, without waiting.</summary>
     /// <param name="client">The client.</param>
-    /// <param name="name">What is locked.</param>
-    /// <param name="timeToLive">How long the lock outlives its holder; null: <see cref="DefaultTimeToLive"/>.</param>
-    /// <param name="cancellationToken">Gives up.</param>
-    /// <returns>Null if somebody else has it, or waits for it.</returns>
+    /// <param name="name">The name of the lock.</param>
+    /// <param name="timeToLive">
+    /// How long the lock remains held after its holder crashes or disconnects, or null for <see cref="DefaultTimeToLive"/>.
+    /// </param>
+    /// <param name="cancellationToken">A token that cancels the request.</param>
+    /// <returns>The lock, or null if another client holds it or is waiting for it.</returns>
     public static Task<HeldLock?> TryLockAsync(
         this IGranaryClient client, Bytes name, TimeSpan? timeToLive = null, CancellationToken cancellationToken = default) =>
         Hold(client, name, timeToLive, waits: false, default, static (_, lease, key, revision) => new HeldLock(lease, key, revision), cancellationToken);
 
-    /// <summary>Waits to be elected.</summary>
+    /// <summary>Campaigns in an election and waits until this client is the leader.</summary>
     /// <param name="client">The client.</param>
-    /// <param name="election">Its name.</param>
-    /// <param name="value">What the leader says of itself, such as its address.</param>
-    /// <param name="timeToLive">How long the leadership outlives the leader; null: <see cref="DefaultTimeToLive"/>.</param>
-    /// <param name="cancellationToken">Gives up.</param>
-    /// <exception cref="LeaseLostException">The server could not be reached for the whole time while it was waited for.</exception>
+    /// <param name="election">The name of the election.</param>
+    /// <param name="value">The value that the leader publishes, such as its address.</param>
+    /// <param name="timeToLive">
+    /// How long the leadership lasts after the leader crashes or disconnects, or null for <see cref="DefaultTimeToLive"/>.
+    /// </param>
+    /// <param name="cancellationToken">A token that cancels the campaign.</param>
+    /// <returns>The leadership. Dispose of it to resign.</returns>
+    /// <exception cref="LeaseLostException">
+    /// The candidate's lease was lost, for example because no server was reachable for its TTL.
+    /// </exception>
+    /// <example>
+    /// <code>
+    /// await using var leadership = await client.CampaignAsync("elections/scheduler", Environment.MachineName);
+    /// await RunSchedulerAsync(leadership.Lost);
+    /// </code>
+    /// </example>
     public static async Task<Leadership> CampaignAsync(
         this IGranaryClient client, Bytes election, Bytes value, TimeSpan? timeToLive = null, CancellationToken cancellationToken = default) =>
         (await Hold(client, election, timeToLive, waits: true, value, static (client, lease, key, revision) => new Leadership(client, lease, key, revision), cancellationToken).ConfigureAwait(false))!;
 
-    /// <summary>The leader's key, with what it says of itself; null while there is none.</summary>
+    /// <summary>Returns the leader's key and published value, or null if the election has no leader.</summary>
     public static async Task<KeyValue?> GetLeaderAsync(this IGranaryClient client, Bytes election, CancellationToken cancellationToken = default) =>
         (await Leader(client, election, cancellationToken).ConfigureAwait(false)).Leader;
 
-    /// <summary>The leader now, and again when it is another one or says something else of itself; null while there is none. Of changes that follow each other at once the last is told.</summary>
+    /// <summary>
+    /// Yields the current leader, then again whenever the leader or its value changes. Yields null while there is no leader. Changes in
+    /// quick succession may be coalesced into the last one.
+    /// </summary>
     public static async IAsyncEnumerable<KeyValue?> ObserveLeaderAsync(
         this IGranaryClient client, Bytes election, [EnumeratorCancellation] CancellationToken cancellationToken = default)
     {
@@ -58,7 +91,7 @@ public static class GranaryCoordination
             var hasNext = true;
             while (hasNext)
             {
-                // If what was to be told is compacted, it is looked up all the same.
+                // The leader is read again even if the watch ended with a compaction.
                 hasNext = await updates.HasNext().ConfigureAwait(false);
                 var before = leader;
                 (leader, revision) = await Persistence.UntilAnswered(() => Leader(client, election, cancellationToken), cancellationToken).ConfigureAwait(false);
@@ -104,7 +137,7 @@ public static class GranaryCoordination
         {
             var isLost = exception is OperationCanceledException && lease.Lost.IsCancellationRequested && !cancellationToken.IsCancellationRequested;
 
-            // Who gives up does not wait for a server that does not answer: the lease ends by itself.
+            // A canceled caller does not wait for an unresponsive server: the lease expires by itself.
             var ending = lease.DisposeAsync().AsTask();
             await ending.WaitAsync(LongestGoodbye, CancellationToken.None).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             if (isLost)

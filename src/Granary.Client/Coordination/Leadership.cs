@@ -1,6 +1,6 @@
 namespace Granary.Client;
 
-/// <summary>An election that was won. It is held until it is disposed of, which resigns, or lost with its lease.</summary>
+/// <summary>The leadership of an election. It is held until it is disposed of, which resigns, or until it is lost.</summary>
 public sealed class Leadership : IAsyncDisposable
 {
     private readonly IGranaryClient _client;
@@ -9,17 +9,20 @@ public sealed class Leadership : IAsyncDisposable
     internal Leadership(IGranaryClient client, GranaryLease lease, Bytes key, long revision) =>
         (_client, _lease, Key, Revision) = (client, lease, key, revision);
 
-    /// <summary>The key by which it is held. A txn with <c>When.CreateRevision(leadership.Key) == leadership.Revision</c> does nothing once it is lost.</summary>
+    /// <summary>
+    /// The key that represents the leadership. Guard a transaction with <c>When.CreateRevision(leadership.Key) == leadership.Revision</c>
+    /// so that it has no effect once the leadership is lost.
+    /// </summary>
     public Bytes Key { get; }
 
-    /// <summary>The fencing revision: each leader's is higher than those of all before.</summary>
+    /// <summary>The fencing token: a revision that is higher than that of every earlier leader.</summary>
     public long Revision { get; }
 
-    /// <summary>Canceled when the leadership is lost, or has ended.</summary>
+    /// <summary>Canceled when the leadership is lost or the leader resigns.</summary>
     public CancellationToken Lost => _lease.Lost;
 
-    /// <summary>Changes what the leader says of itself.</summary>
-    /// <exception cref="LeaseLostException">It leads no more; nothing is changed.</exception>
+    /// <summary>Changes the value that the leader publishes.</summary>
+    /// <exception cref="LeaseLostException">This client is no longer the leader. The value is unchanged.</exception>
     public async Task ProclaimAsync(Bytes value, CancellationToken cancellationToken = default)
     {
         var proclaimed = await _client.Txn()
@@ -32,6 +35,6 @@ public sealed class Leadership : IAsyncDisposable
         }
     }
 
-    /// <summary>Resigns.</summary>
+    /// <summary>Resigns the leadership.</summary>
     public ValueTask DisposeAsync() => _lease.DisposeAsync();
 }

@@ -1,12 +1,12 @@
 namespace Granary.Client;
 
-/// <summary>Asks until there is an answer, for who has a place to lose.</summary>
+/// <summary>Retries a request until the server responds, for callers that would otherwise lose their state or queue position.</summary>
 internal static class Persistence
 {
     private static readonly TimeSpan Pause = TimeSpan.FromMilliseconds(50);
 
-    /// <param name="ask">What comes to the same when it is done again.</param>
-    /// <param name="cancellationToken">Gives up.</param>
+    /// <param name="ask">An idempotent request.</param>
+    /// <param name="cancellationToken">A token that cancels the retries.</param>
     public static async Task<T> UntilAnswered<T>(Func<Task<T>> ask, CancellationToken cancellationToken)
     {
         while (true)

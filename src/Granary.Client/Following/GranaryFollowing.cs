@@ -3,17 +3,25 @@ using System.Runtime.CompilerServices;
 
 namespace Granary.Client;
 
-/// <summary>Keeps what a range holds at hand, however it changes.</summary>
+/// <summary>Maintains an up-to-date copy of a key range in memory.</summary>
 public static class GranaryFollowing
 {
     /// <summary>
-    /// What a range holds, and what it holds after each change. It goes on by itself over lost connections and servers, and over compactions: then some
-    /// states are passed over, but none is wrong.
+    /// Yields the contents of a range, then the new contents after each update. It resumes automatically after a lost connection, a server
+    /// failure or a compaction. After a compaction it skips intermediate states, but every state it yields is consistent.
     /// </summary>
     /// <param name="client">The client.</param>
-    /// <param name="range">The range. All that it holds is kept in memory.</param>
-    /// <param name="cancellationToken">Ends it.</param>
-    /// <exception cref="GranaryException">It is not permitted, or the server refuses it.</exception>
+    /// <param name="range">The key range. All of its key-values are kept in memory.</param>
+    /// <param name="cancellationToken">A token that ends the enumeration.</param>
+    /// <exception cref="GranaryException">The user may not read the range, or the server rejected the request.</exception>
+    /// <example>
+    /// <code>
+    /// await foreach (var state in client.FollowAsync(KeyRange.Prefix("services/"), cancellationToken))
+    /// {
+    ///     Console.WriteLine($"{state.Pairs.Count} services at revision {state.Revision}");
+    /// }
+    /// </code>
+    /// </example>
     public static async IAsyncEnumerable<RangeState> FollowAsync(
         this IGranaryClient client, KeyRange range, [EnumeratorCancellation] CancellationToken cancellationToken = default)
     {
@@ -25,7 +33,7 @@ public static class GranaryFollowing
             var options = new WatchOptions { StartRevision = state.Revision + 1 };
             await using var updates = client.WatchAsync(range, options, cancellationToken).GetAsyncEnumerator(cancellationToken);
 
-            // If what comes next is compacted, all is read anew.
+            // If the next revision has been compacted, the outer loop reads the whole range again.
             while (await updates.HasNext().ConfigureAwait(false))
             {
                 state = state.With(updates.Current);
@@ -51,7 +59,7 @@ public static class GranaryFollowing
             }
             catch (CompactedException)
             {
-                // In the middle of it: it is read as of a later revision.
+                // The revision was compacted during the read; retry at a later one.
             }
         }
     }

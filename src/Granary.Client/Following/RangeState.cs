@@ -2,9 +2,9 @@ using System.Collections.Immutable;
 
 namespace Granary.Client;
 
-/// <summary>What a range holds.</summary>
-/// <param name="Revision">As of which revision.</param>
-/// <param name="Pairs">All of its pairs, in the order of their keys. It never changes: keep it as long as you like.</param>
+/// <summary>The contents of a key range at one revision.</summary>
+/// <param name="Revision">The revision.</param>
+/// <param name="Pairs">All key-values of the range, sorted by key. The dictionary is immutable and safe to keep.</param>
 public sealed record RangeState(long Revision, ImmutableSortedDictionary<Bytes, KeyValue> Pairs)
 {
     internal RangeState With(WatchUpdate update)

@@ -5,10 +5,16 @@ using Microsoft.Extensions.Options;
 
 namespace Granary.Client;
 
-/// <summary>A client in an application's services, and in its health.</summary>
+/// <summary>Registers the client with dependency injection and health checks.</summary>
 public static class GranaryClientExtensions
 {
-    /// <summary>Has the services give an <see cref="IGranaryClient"/>, one for all.</summary>
+    /// <summary>Registers an <see cref="IGranaryClient"/> as a singleton.</summary>
+    /// <example>
+    /// <code>
+    /// builder.Services.AddGranaryClient(options =&gt; options.Endpoints.Add("http://localhost:2379"));
+    /// builder.Services.AddHealthChecks().AddGranary();
+    /// </code>
+    /// </example>
     public static IServiceCollection AddGranaryClient(this IServiceCollection services, Action<GranaryClientOptions> configure)
     {
         ArgumentNullException.ThrowIfNull(services);
@@ -18,7 +24,7 @@ public static class GranaryClientExtensions
         return services;
     }
 
-    /// <summary>The application counts as healthy while the store answers a read that has to be up to date.</summary>
+    /// <summary>Adds a health check that is healthy while the store responds to a linearizable read.</summary>
     public static IHealthChecksBuilder AddGranary(this IHealthChecksBuilder builder, string name = "granary")
     {
         ArgumentNullException.ThrowIfNull(builder);

@@ -2,10 +2,12 @@ using Granary.Protos;
 
 namespace Granary.Client;
 
-/// <summary>The keys of a range were deleted.</summary>
-/// <param name="Revision">The revision of the store then; unless a key was there, nothing has changed at it.</param>
-/// <param name="Deleted">How many keys there were.</param>
-/// <param name="Previous">The pairs of before, if they were asked for.</param>
+/// <summary>The result of a deletion.</summary>
+/// <param name="Revision">
+/// The revision of the store after the request. If no key was deleted, the request did not create a revision.
+/// </param>
+/// <param name="Deleted">The number of keys deleted.</param>
+/// <param name="Previous">The deleted key-values, if they were requested.</param>
 public sealed record DeleteResult(long Revision, long Deleted, IReadOnlyList<KeyValue> Previous)
 {
     internal static DeleteResult Of(DeleteRangeResponse response) =>

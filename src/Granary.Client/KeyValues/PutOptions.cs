@@ -2,19 +2,19 @@ using Granary.Protos;
 
 namespace Granary.Client;
 
-/// <summary>How a key is put.</summary>
+/// <summary>Options for putting a key.</summary>
 public sealed record PutOptions
 {
-    /// <summary>The lease by whose end the key is deleted; 0: none.</summary>
+    /// <summary>The ID of the lease to attach the key to, or 0 for none. The key is deleted when the lease expires or is revoked.</summary>
     public long LeaseId { get; init; }
 
-    /// <summary>Whether the pair of before is told.</summary>
+    /// <summary>Whether to return the previous key-value.</summary>
     public bool ReturnPrevious { get; init; }
 
-    /// <summary>Whether the value stays as it is. The key must be there.</summary>
+    /// <summary>Whether to keep the key's current value. The key must exist.</summary>
     public bool KeepValue { get; init; }
 
-    /// <summary>Whether the lease stays as it is. The key must be there.</summary>
+    /// <summary>Whether to keep the key's current lease. The key must exist.</summary>
     public bool KeepLease { get; init; }
 
     internal PutRequest Request(Bytes key, Bytes value) => new()

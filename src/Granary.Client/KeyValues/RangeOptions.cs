@@ -2,40 +2,42 @@ using Granary.Protos;
 
 namespace Granary.Client;
 
-/// <summary>Which pairs of a range are read, of when, and in which order.</summary>
+/// <summary>Options for reading a range: revision, limit, filters and sort order.</summary>
 public sealed record RangeOptions
 {
-    /// <summary>How many at most; 0: all.</summary>
+    /// <summary>The maximum number of key-values to return, or 0 for no limit.</summary>
     public long Limit { get; init; }
 
-    /// <summary>The revision whose state is read; 0: the newest.</summary>
+    /// <summary>The revision to read, or 0 for the latest.</summary>
     public long Revision { get; init; }
 
-    /// <summary>Whether the state may be an old one: the server answers from what it has, and asks nobody.</summary>
+    /// <summary>
+    /// Whether the read is serializable instead of linearizable: the server responds from its local replica, which may be stale.
+    /// </summary>
     public bool IsSerializable { get; init; }
 
-    /// <summary>Whether the values are left out.</summary>
+    /// <summary>Whether to return keys without their values.</summary>
     public bool KeysOnly { get; init; }
 
-    /// <summary>Whether the pairs are only counted.</summary>
+    /// <summary>Whether to return only the number of keys.</summary>
     public bool CountOnly { get; init; }
 
-    /// <summary>What the pairs are ordered by.</summary>
+    /// <summary>The field to sort by.</summary>
     public SortTarget SortBy { get; init; }
 
-    /// <summary>Whether the last comes first.</summary>
+    /// <summary>Whether to sort in descending order.</summary>
     public bool Descending { get; init; }
 
-    /// <summary>The lowest revision of the last change; 0: any.</summary>
+    /// <summary>The lowest mod revision to return, or 0 for no bound.</summary>
     public long MinModRevision { get; init; }
 
-    /// <summary>The highest revision of the last change; 0: any.</summary>
+    /// <summary>The highest mod revision to return, or 0 for no bound.</summary>
     public long MaxModRevision { get; init; }
 
-    /// <summary>The lowest revision at which a key came to be; 0: any.</summary>
+    /// <summary>The lowest create revision to return, or 0 for no bound.</summary>
     public long MinCreateRevision { get; init; }
 
-    /// <summary>The highest revision at which a key came to be; 0: any.</summary>
+    /// <summary>The highest create revision to return, or 0 for no bound.</summary>
     public long MaxCreateRevision { get; init; }
 
     internal RangeRequest Request(KeyRange range) => new()

@@ -2,11 +2,11 @@ using Granary.Protos;
 
 namespace Granary.Client;
 
-/// <summary>What was read of a range.</summary>
-/// <param name="Revision">The revision of the store when it was read.</param>
-/// <param name="KeyValues">The pairs.</param>
-/// <param name="HasMore">Whether the limit has cut some off.</param>
-/// <param name="Count">How many there are in the range, whatever the limit.</param>
+/// <summary>The result of reading a range.</summary>
+/// <param name="Revision">The revision of the store at the time of the read.</param>
+/// <param name="KeyValues">The key-values.</param>
+/// <param name="HasMore">Whether the limit left out further key-values.</param>
+/// <param name="Count">The number of keys in the range, regardless of the limit.</param>
 public sealed record RangeResult(long Revision, IReadOnlyList<KeyValue> KeyValues, bool HasMore, long Count)
 {
     internal static RangeResult Of(RangeResponse response) => new(

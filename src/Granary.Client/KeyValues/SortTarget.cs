@@ -1,18 +1,18 @@
 namespace Granary.Client;
 
-/// <summary>What the pairs of a range are ordered by.</summary>
+/// <summary>The field by which a range is sorted.</summary>
 public enum SortTarget
 {
     /// <summary>The key.</summary>
     Key = 0,
 
-    /// <summary>How often the key was put.</summary>
+    /// <summary>The version: the number of puts since the key was created.</summary>
     Version = 1,
 
-    /// <summary>When the key came to be.</summary>
+    /// <summary>The revision at which the key was created.</summary>
     CreateRevision = 2,
 
-    /// <summary>When it was changed last.</summary>
+    /// <summary>The revision at which the key was last modified.</summary>
     ModRevision = 3,
 
     /// <summary>The value.</summary>

@@ -4,65 +4,65 @@ using Google.Protobuf;
 namespace Granary.Client;
 
 /// <summary>
-/// A key or a value: bytes, or text as UTF-8. It is made from <see cref="string"/>, <c>byte[]</c> and <see cref="ReadOnlyMemory{T}"/> without a word.
-/// It copies nothing: whoever made it from an array leaves that as it is.
+/// A key or a value. It converts implicitly from <see cref="string"/> (as UTF-8), <c>byte[]</c> and <see cref="ReadOnlyMemory{T}"/>. Arrays
+/// and memory are not copied, so do not modify them afterwards.
 /// </summary>
 public readonly struct Bytes(ReadOnlyMemory<byte> memory) : IEquatable<Bytes>, IComparable<Bytes>
 {
-    /// <summary>The bytes.</summary>
+    /// <summary>The bytes as memory.</summary>
     public ReadOnlyMemory<byte> Memory => memory;
 
-    /// <summary>The bytes.</summary>
+    /// <summary>The bytes as a span.</summary>
     public ReadOnlySpan<byte> Span => memory.Span;
 
-    /// <summary>How many.</summary>
+    /// <summary>The number of bytes.</summary>
     public int Length => memory.Length;
 
-    /// <summary>Whether there is none.</summary>
+    /// <summary>Whether the length is zero.</summary>
     public bool IsEmpty => memory.IsEmpty;
 
-    /// <summary>Text as UTF-8.</summary>
+    /// <summary>Encodes text as UTF-8.</summary>
     public static implicit operator Bytes(string text) => FromString(text);
 
-    /// <summary>The bytes of an array, which stay where they are.</summary>
+    /// <summary>Wraps an array without copying it.</summary>
     public static implicit operator Bytes(byte[] bytes)
     {
         ArgumentNullException.ThrowIfNull(bytes);
         return new Bytes(bytes.AsMemory());
     }
 
-    /// <summary>Bytes, which stay where they are.</summary>
+    /// <summary>Wraps memory without copying it.</summary>
     public static implicit operator Bytes(ReadOnlyMemory<byte> memory) => new(memory);
 
-    /// <summary>Bytes that are the same are one.</summary>
+    /// <summary>Whether both contain the same bytes.</summary>
     public static bool operator ==(Bytes left, Bytes right) => left.Equals(right);
 
-    /// <summary>Bytes that differ, in length or in a byte.</summary>
+    /// <summary>Whether they differ in length or content.</summary>
     public static bool operator !=(Bytes left, Bytes right) => !left.Equals(right);
 
-    /// <summary>Whether one comes before the other in the order of keys.</summary>
+    /// <summary>Whether the left operand sorts before the right one.</summary>
     public static bool operator <(Bytes left, Bytes right) => left.CompareTo(right) < 0;
 
-    /// <summary>Whether one comes before the other in the order of keys, or they are one.</summary>
+    /// <summary>Whether the left operand sorts before the right one or equals it.</summary>
     public static bool operator <=(Bytes left, Bytes right) => left.CompareTo(right) <= 0;
 
-    /// <summary>Whether one comes behind the other in the order of keys.</summary>
+    /// <summary>Whether the left operand sorts after the right one.</summary>
     public static bool operator >(Bytes left, Bytes right) => left.CompareTo(right) > 0;
 
-    /// <summary>Whether one comes behind the other in the order of keys, or they are one.</summary>
+    /// <summary>Whether the left operand sorts after the right one or equals it.</summary>
     public static bool operator >=(Bytes left, Bytes right) => left.CompareTo(right) >= 0;
 
-    /// <summary>Text as UTF-8.</summary>
+    /// <summary>Encodes text as UTF-8.</summary>
     public static Bytes FromString(string text)
     {
         ArgumentNullException.ThrowIfNull(text);
         return new Bytes(Encoding.UTF8.GetBytes(text));
     }
 
-    /// <summary>A copy of the bytes.</summary>
+    /// <summary>Copies the bytes to a new array.</summary>
     public byte[] ToArray() => memory.ToArray();
 
-    /// <summary>By bytes, as keys are ordered.</summary>
+    /// <summary>Compares byte by byte, which is the order of keys in the store.</summary>
     public int CompareTo(Bytes other) => Span.SequenceCompareTo(other.Span);
 
     /// <inheritdoc/>
@@ -79,10 +79,10 @@ public readonly struct Bytes(ReadOnlyMemory<byte> memory) : IEquatable<Bytes>, I
         return hash.ToHashCode();
     }
 
-    /// <summary>The bytes as UTF-8 text. What is none is replaced by U+FFFD.</summary>
+    /// <summary>Decodes the bytes as UTF-8. Invalid sequences are replaced by U+FFFD.</summary>
     public override string ToString() => Encoding.UTF8.GetString(Span);
 
-    /// <summary>A copy with text behind it.</summary>
+    /// <summary>Returns a copy with text appended.</summary>
     internal Bytes With(string text)
     {
         var bytes = new byte[memory.Length + Encoding.UTF8.GetByteCount(text)];

@@ -1,19 +1,30 @@
 namespace Granary.Client;
 
-/// <summary>One key, or all keys from one to another in the order of their bytes. A key, as text or bytes, is the range of that key.</summary>
+/// <summary>
+/// A single key, or a half-open interval of keys in byte order. A key converts implicitly to the range that contains only that key.
+/// </summary>
+/// <example>
+/// <code>
+/// await client.DeleteAsync("jobs/17");
+/// await client.RangeAsync(KeyRange.Prefix("jobs/"));
+/// await client.RangeAsync(KeyRange.Between("a", "n"));
+/// </code>
+/// </example>
 public readonly struct KeyRange : IEquatable<KeyRange>
 {
     private static readonly Bytes Zero = new byte[] { 0 };
 
     private KeyRange(Bytes key, Bytes end) => (Key, End) = (key, end);
 
-    /// <summary>Every key.</summary>
+    /// <summary>The range of all keys.</summary>
     public static KeyRange All { get; } = new(Zero, Zero);
 
-    /// <summary>The first key.</summary>
+    /// <summary>The inclusive start of the range.</summary>
     public Bytes Key { get; }
 
-    /// <summary>The key behind the last one, as the API has it: empty for one key alone, one byte of zero for no end.</summary>
+    /// <summary>
+    /// The exclusive end of the range, encoded as etcd's <c>range_end</c>: empty for a single key, or one zero byte for no upper bound.
+    /// </summary>
     public Bytes End { get; }
 
     /// <summary>The range of one key.</summary>
@@ -25,18 +36,18 @@ public readonly struct KeyRange : IEquatable<KeyRange>
     /// <summary>The range of one key.</summary>
     public static implicit operator KeyRange(Bytes key) => Of(key);
 
-    /// <summary>Ranges of the same keys.</summary>
+    /// <summary>Whether both ranges have the same start and end.</summary>
     public static bool operator ==(KeyRange left, KeyRange right) => left.Equals(right);
 
-    /// <summary>Ranges of other keys.</summary>
+    /// <summary>Whether the ranges differ in their start or end.</summary>
     public static bool operator !=(KeyRange left, KeyRange right) => !left.Equals(right);
 
-    /// <summary>One key.</summary>
-    /// <exception cref="ArgumentException">It is empty: there is no such key.</exception>
+    /// <summary>Returns the range of one key.</summary>
+    /// <exception cref="ArgumentException">The key is empty.</exception>
     public static KeyRange Of(Bytes key) =>
         key.IsEmpty ? throw new ArgumentException("The key must not be empty.", nameof(key)) : new KeyRange(key, default);
 
-    /// <summary>All keys that begin with these bytes; with none, every key.</summary>
+    /// <summary>Returns the range of all keys that start with a prefix. An empty prefix matches every key.</summary>
     public static KeyRange Prefix(Bytes prefix)
     {
         var last = prefix.Span.LastIndexOfAnyExcept((byte)0xff);
@@ -50,11 +61,11 @@ public readonly struct KeyRange : IEquatable<KeyRange>
         return new KeyRange(prefix, end);
     }
 
-    /// <summary>A key, and all behind it.</summary>
+    /// <summary>Returns the range of all keys greater than or equal to a key.</summary>
     public static KeyRange From(Bytes key) => new(key.IsEmpty ? Zero : key, Zero);
 
-    /// <summary>From a key on, and before another.</summary>
-    /// <exception cref="ArgumentException">There is no key between them.</exception>
+    /// <summary>Returns the range from one key (inclusive) to another (exclusive).</summary>
+    /// <exception cref="ArgumentException">The range would be empty.</exception>
     public static KeyRange Between(Bytes from, Bytes before) =>
         from.Span.SequenceCompareTo(before.Span) < 0 && before != Zero
             ? new KeyRange(from.IsEmpty ? Zero : from, before)
@@ -72,10 +83,10 @@ public readonly struct KeyRange : IEquatable<KeyRange>
     /// <inheritdoc/>
     public override string ToString() => End.IsEmpty ? $"{Key}" : End == Zero ? $"[{Key}, …)" : $"[{Key}, {End})";
 
-    /// <summary>As the API has it.</summary>
+    /// <summary>Creates a range from the API's <c>key</c> and <c>range_end</c>.</summary>
     internal static KeyRange Of(Google.Protobuf.ByteString key, Google.Protobuf.ByteString end) => new(Bytes.Of(key), Bytes.Of(end));
 
-    /// <summary>What is behind a key of this range.</summary>
+    /// <summary>Returns the part of this range after a key.</summary>
     internal KeyRange Behind(Bytes key)
     {
         var next = new byte[key.Length + 1];

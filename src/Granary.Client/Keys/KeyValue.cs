@@ -1,24 +1,24 @@
 namespace Granary.Client;
 
-/// <summary>A key with its value, as it was at a revision.</summary>
+/// <summary>A key with its value and metadata at one revision.</summary>
 public sealed record KeyValue
 {
     /// <summary>The key.</summary>
     public required Bytes Key { get; init; }
 
-    /// <summary>The value; empty where keys alone were asked for, and for a key that was deleted.</summary>
+    /// <summary>The value. It is empty for a keys-only read and for a deleted key.</summary>
     public required Bytes Value { get; init; }
 
-    /// <summary>The revision at which the key came to be; 0 for one that was deleted.</summary>
+    /// <summary>The revision at which the key was created, or 0 for a deleted key.</summary>
     public required long CreateRevision { get; init; }
 
-    /// <summary>The revision of its last change.</summary>
+    /// <summary>The revision at which the key was last modified.</summary>
     public required long ModRevision { get; init; }
 
-    /// <summary>How often it was put since it came to be; 0 for one that was deleted.</summary>
+    /// <summary>The number of puts since the key was created, including the first, or 0 for a deleted key.</summary>
     public required long Version { get; init; }
 
-    /// <summary>The lease by whose end it is deleted; 0 is none.</summary>
+    /// <summary>The ID of the lease that the key is attached to, or 0 for none.</summary>
     public required long LeaseId { get; init; }
 
     internal static KeyValue Of(Protos.KeyValue pair) => new()

@@ -3,7 +3,9 @@ using Granary.Protos;
 
 namespace Granary.Client;
 
-/// <summary>A lease that is renewed until it is disposed of, which ends it and deletes the keys that are attached to it.</summary>
+/// <summary>
+/// A lease that is kept alive in the background. Disposing of it revokes the lease, which deletes the keys attached to it.
+/// </summary>
 public sealed class GranaryLease : IAsyncDisposable
 {
     private static readonly TimeSpan Pause = TimeSpan.FromMilliseconds(200);
@@ -17,12 +19,12 @@ public sealed class GranaryLease : IAsyncDisposable
     private readonly CancellationTokenSource _lost = new();
     private readonly Task _renewing;
 
-    // Since when the server is known to have the lease for its whole time, counted from before it was asked: the earliest that it may end.
+    // When the last successful grant or renewal was sent. The lease cannot expire earlier than one TTL after this.
     private long _proved;
     private int _isDisposed;
     private Task _monitoring = Task.CompletedTask;
 
-    // The server has said so. What is lost by this client's clock alone may live on.
+    // The server reported that the lease is gone. A lease that is lost only by this client's clock may still exist.
     private volatile bool _hasEnded;
 
     internal GranaryLease(ICalls calls, TimeProvider time, long id, TimeSpan timeToLive, long granted)
@@ -32,20 +34,23 @@ public sealed class GranaryLease : IAsyncDisposable
         _renewing = Task.Run(Renew);
     }
 
-    /// <summary>By which it is known to the server.</summary>
+    /// <summary>The ID of the lease.</summary>
     public long Id { get; }
 
-    /// <summary>How long it lives without a renewal, as the server has granted it.</summary>
+    /// <summary>The TTL that the server granted.</summary>
     public TimeSpan TimeToLive { get; }
 
     /// <summary>
-    /// Canceled when the lease has ended or may have: somebody has revoked it, or the server could not be reached for its whole time. It is told by this
-    /// client's clock before the server ends it.
+    /// Canceled when the lease is or may be gone: it was revoked, or it could not be renewed within its TTL. In the second case the
+    /// client's own clock cancels the token shortly before the server can expire the lease.
     /// </summary>
     public CancellationToken Lost { get; }
 
-    /// <summary>Looks at the clock too: this process may have stood still. Time in which the whole machine was suspended is not seen by it.</summary>
-    /// <exception cref="LeaseLostException">It is lost.</exception>
+    /// <summary>
+    /// Throws if the lease is lost. It also checks the clock, so it detects an expiry while this process was paused. It cannot detect time
+    /// during which the whole machine was suspended.
+    /// </summary>
+    /// <exception cref="LeaseLostException">The lease is lost.</exception>
     public void ThrowIfLost()
     {
         if (Lost.IsCancellationRequested || Remaining <= TimeSpan.Zero)
@@ -54,7 +59,7 @@ public sealed class GranaryLease : IAsyncDisposable
         }
     }
 
-    /// <summary>Ends it. If the server cannot be reached within its time, it ends by itself.</summary>
+    /// <summary>Revokes the lease. If no server is reachable, the lease expires after its TTL.</summary>
     public async ValueTask DisposeAsync()
     {
         if (Interlocked.Exchange(ref _isDisposed, 1) != 0)
@@ -65,7 +70,7 @@ public sealed class GranaryLease : IAsyncDisposable
         await _ending.CancelAsync().ConfigureAwait(false);
         await Task.WhenAll(_renewing, _monitoring).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
 
-        // Whoever works under it stops before the next one may begin.
+        // Work under this lease must be canceled before the next holder can start.
         await _lost.CancelAsync().ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         if (!_hasEnded)
         {
@@ -76,7 +81,7 @@ public sealed class GranaryLease : IAsyncDisposable
             }
             catch (Exception exception) when (exception is GranaryException or OperationCanceledException or ObjectDisposedException)
             {
-                // It is gone, or ends by itself.
+                // The lease is already gone, or will expire.
             }
         }
 
@@ -93,7 +98,7 @@ public sealed class GranaryLease : IAsyncDisposable
         _ = _lost.CancelAsync();
     });
 
-    // The time that its holder may count on yet: a little less than the server gives it, since telling of its end takes time too.
+    // How much longer the holder may rely on the lease. A margin is subtracted, because signaling the loss takes time too.
     private TimeSpan Remaining => TimeToLive - Shorter(TimeToLive / 10, LongestMargin) - _time.GetElapsedTime(Volatile.Read(ref _proved));
 
     private async Task Renew()
@@ -113,13 +118,13 @@ public sealed class GranaryLease : IAsyncDisposable
         }
         catch (Exception)
         {
-            // The client was disposed of: nobody renews it any more.
+            // The client was disposed of, so the lease can no longer be renewed.
         }
 
         await _lost.CancelAsync().ConfigureAwait(false);
     }
 
-    // False when it is lost.
+    // Returns false if the lease is lost.
     private async Task<bool> TryRenew()
     {
         while (Remaining is var remaining && remaining > TimeSpan.Zero)

@@ -1,8 +1,8 @@
 namespace Granary.Client;
 
-/// <summary>What the server knows of a lease.</summary>
-/// <param name="Id">Which.</param>
-/// <param name="Remaining">How long it lives yet, in whole seconds.</param>
-/// <param name="Granted">How long it lives without a renewal.</param>
-/// <param name="Keys">The keys that are attached to it, if they were asked for.</param>
+/// <summary>The status of a lease.</summary>
+/// <param name="Id">The ID of the lease.</param>
+/// <param name="Remaining">The remaining TTL, in whole seconds.</param>
+/// <param name="Granted">The TTL that was granted.</param>
+/// <param name="Keys">The keys attached to the lease, if they were requested.</param>
 public sealed record LeaseStatus(long Id, TimeSpan Remaining, TimeSpan Granted, IReadOnlyList<Bytes> Keys);

@@ -2,7 +2,7 @@ using Granary.Protos;
 
 namespace Granary.Client;
 
-/// <summary>A condition of a txn. <see cref="When"/> makes one.</summary>
+/// <summary>A condition of a transaction. Create one with <see cref="When"/>.</summary>
 public sealed class Condition
 {
     internal Condition(Compare compare) => Compare = compare;

@@ -4,7 +4,7 @@ using Target = Granary.Protos.Compare.Types.CompareTarget;
 
 namespace Granary.Client;
 
-/// <summary>A number that keys have, to be compared with another.</summary>
+/// <summary>A numeric field of keys. Compare it with a number to create a condition.</summary>
 public readonly record struct NumberOperand
 {
     private readonly KeyRange _keys;
@@ -12,16 +12,16 @@ public readonly record struct NumberOperand
 
     internal NumberOperand(KeyRange keys, Target target) => (_keys, _target) = (keys, target);
 
-    /// <summary>It is this number.</summary>
+    /// <summary>Creates the condition that the field equals the number.</summary>
     public static Condition operator ==(NumberOperand operand, long number) => operand.Is(Result.Equal, number);
 
-    /// <summary>It is another number.</summary>
+    /// <summary>Creates the condition that the field does not equal the number.</summary>
     public static Condition operator !=(NumberOperand operand, long number) => operand.Is(Result.NotEqual, number);
 
-    /// <summary>It is less.</summary>
+    /// <summary>Creates the condition that the field is less than the number.</summary>
     public static Condition operator <(NumberOperand operand, long number) => operand.Is(Result.Less, number);
 
-    /// <summary>It is more.</summary>
+    /// <summary>Creates the condition that the field is greater than the number.</summary>
     public static Condition operator >(NumberOperand operand, long number) => operand.Is(Result.Greater, number);
 
     private Condition Is(Result result, long number)

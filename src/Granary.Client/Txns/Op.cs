@@ -2,22 +2,24 @@ using Granary.Protos;
 
 namespace Granary.Client;
 
-/// <summary>Makes the operations of a txn.</summary>
+/// <summary>Creates the operations of a transaction.</summary>
 public static class Op
 {
-    /// <summary>Puts a key.</summary>
+    /// <summary>Creates or updates a key.</summary>
     public static Operation Put(Bytes key, Bytes value, PutOptions? options = null) =>
         new(new RequestOp { RequestPut = (options ?? GranaryClient.PutDefaults).Request(key, value) });
 
-    /// <summary>Deletes the keys of a range.</summary>
+    /// <summary>Deletes the keys in a range.</summary>
     public static Operation Delete(KeyRange range, DeleteOptions? options = null) =>
         new(new RequestOp { RequestDeleteRange = (options ?? GranaryClient.DeleteDefaults).Request(range) });
 
-    /// <summary>Reads the pairs of a range.</summary>
+    /// <summary>Reads the key-values in a range.</summary>
     public static Operation Range(KeyRange range, RangeOptions? options = null) =>
         new(new RequestOp { RequestRange = (options ?? GranaryClient.RangeDefaults).Request(range) });
 
-    /// <summary>A txn within the txn. Its conditions are of the state before the whole, as those of the outer one.</summary>
+    /// <summary>
+    /// Creates a nested transaction. Like those of the outer transaction, its conditions are evaluated before any operation is applied.
+    /// </summary>
     public static Operation Txn(IEnumerable<Condition> conditions, IEnumerable<Operation> then, IEnumerable<Operation> otherwise)
     {
         ArgumentNullException.ThrowIfNull(conditions);

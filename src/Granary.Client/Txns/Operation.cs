@@ -2,7 +2,7 @@ using Granary.Protos;
 
 namespace Granary.Client;
 
-/// <summary>What a txn does in one step with others. <see cref="Op"/> makes one.</summary>
+/// <summary>An operation of a transaction. Create one with <see cref="Op"/>.</summary>
 public sealed class Operation
 {
     internal Operation(RequestOp request) => Request = request;

@@ -2,19 +2,19 @@ using Granary.Protos;
 
 namespace Granary.Client;
 
-/// <summary>What an operation of a txn has come to. Of its properties one is there, by the kind of the operation.</summary>
+/// <summary>The result of one operation of a transaction. Only the property that matches the type of the operation is set.</summary>
 public sealed record OperationResult
 {
-    /// <summary>Of <see cref="Op.Range"/>.</summary>
+    /// <summary>The result of <see cref="Op.Range"/>.</summary>
     public RangeResult? Range { get; private init; }
 
-    /// <summary>Of <see cref="Op.Put"/>.</summary>
+    /// <summary>The result of <see cref="Op.Put"/>.</summary>
     public PutResult? Put { get; private init; }
 
-    /// <summary>Of <see cref="Op.Delete"/>.</summary>
+    /// <summary>The result of <see cref="Op.Delete"/>.</summary>
     public DeleteResult? Delete { get; private init; }
 
-    /// <summary>Of <see cref="Op.Txn"/>.</summary>
+    /// <summary>The result of <see cref="Op.Txn"/>.</summary>
     public TxnResult? Txn { get; private init; }
 
     internal static OperationResult Of(ResponseOp response) => response.ResponseCase switch

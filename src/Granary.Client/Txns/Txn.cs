@@ -3,9 +3,19 @@ using Granary.Protos;
 
 namespace Granary.Client;
 
-/// <summary>
-/// Operations that are done in one step, by a condition: <c>client.Txn().If(When.ModRevision("a") == 7).Then(Op.Put("a", "b")).CommitAsync()</c>.
-/// </summary>
+/// <summary>Builds a transaction: conditions, and two lists of operations of which one is applied atomically.</summary>
+/// <example>
+/// <code>
+/// // Compare-and-swap: write only if the key has not changed since it was read.
+/// var current = await client.GetAsync("owner");
+/// var result = await client.Txn()
+///     .If(When.ModRevision("owner") == (current?.ModRevision ?? 0))
+///     .Then(Op.Put("owner", "alice"))
+///     .Else(Op.Range("owner"))
+///     .CommitAsync();
+/// Console.WriteLine(result.HasSucceeded);
+/// </code>
+/// </example>
 public sealed class Txn
 {
     private readonly ICalls _calls;
@@ -13,7 +23,9 @@ public sealed class Txn
 
     internal Txn(ICalls calls) => _calls = calls;
 
-    /// <summary>Adds conditions; all must hold. Without any the operations of <see cref="Then"/> are done.</summary>
+    /// <summary>
+    /// Adds conditions, all of which must hold. A transaction without conditions applies the operations of <see cref="Then"/>.
+    /// </summary>
     public Txn If(params ReadOnlySpan<Condition> conditions)
     {
         foreach (var condition in conditions)
@@ -24,7 +36,7 @@ public sealed class Txn
         return this;
     }
 
-    /// <summary>Adds operations that are done if the conditions hold.</summary>
+    /// <summary>Adds operations that are applied if all conditions hold.</summary>
     public Txn Then(params ReadOnlySpan<Operation> operations)
     {
         foreach (var operation in operations)
@@ -35,7 +47,7 @@ public sealed class Txn
         return this;
     }
 
-    /// <summary>Adds operations that are done if a condition does not hold.</summary>
+    /// <summary>Adds operations that are applied if any condition fails.</summary>
     public Txn Else(params ReadOnlySpan<Operation> operations)
     {
         foreach (var operation in operations)
@@ -46,8 +58,10 @@ public sealed class Txn
         return this;
     }
 
-    /// <summary>Does it.</summary>
-    /// <exception cref="GranaryException">It was refused, or there is no answer; see <see cref="GranaryException.MayHaveHappened"/>.</exception>
+    /// <summary>Executes the transaction.</summary>
+    /// <exception cref="GranaryException">
+    /// The server rejected the transaction or did not respond. See <see cref="GranaryException.MayHaveHappened"/>.
+    /// </exception>
     public async Task<TxnResult> CommitAsync(CancellationToken cancellationToken = default)
     {
         if (_request.Success.Count + _request.Failure.Count > 0 || _request.Compare.Count == 0)
@@ -55,7 +69,8 @@ public sealed class Txn
             return TxnResult.Of(await _calls.Ask(IsRead(_request) ? UnaryMethods.ReadTxn : UnaryMethods.Txn, _request, cancellationToken).ConfigureAwait(false));
         }
 
-        // etcd takes a txn that does nothing for one that any server may decide by what it has, however old. A read makes it ask.
+        // etcd treats a transaction without operations as serializable, so its conditions could see stale data. A read makes it
+        // linearizable.
         var read = new RequestOp { RequestRange = new RangeRequest { Key = _request.Compare[0].Key, KeysOnly = true } };
         var asked = new TxnRequest { Compare = { _request.Compare }, Success = { read }, Failure = { read } };
         return TxnResult.Of(await _calls.Ask(UnaryMethods.ReadTxn, asked, cancellationToken).ConfigureAwait(false)) with { Results = [] };

@@ -2,10 +2,10 @@ using Granary.Protos;
 
 namespace Granary.Client;
 
-/// <summary>What a txn has come to.</summary>
-/// <param name="Revision">The revision of the store then; what the txn has written has it.</param>
-/// <param name="HasSucceeded">Whether the conditions held.</param>
-/// <param name="Results">Of the operations that were done, in their order.</param>
+/// <summary>The result of a transaction.</summary>
+/// <param name="Revision">The revision of the store after the transaction, which is also the revision of its writes.</param>
+/// <param name="HasSucceeded">Whether all conditions held.</param>
+/// <param name="Results">The results of the operations that were applied, in order.</param>
 public sealed record TxnResult(long Revision, bool HasSucceeded, IReadOnlyList<OperationResult> Results)
 {
     internal static TxnResult Of(TxnResponse response) =>

@@ -3,23 +3,23 @@ using Result = Granary.Protos.Compare.Types.CompareResult;
 
 namespace Granary.Client;
 
-/// <summary>The value of keys, to be compared with another by the order of bytes.</summary>
+/// <summary>The value of keys. Compare it with another value, in byte order, to create a condition.</summary>
 public readonly record struct ValueOperand
 {
     private readonly KeyRange _keys;
 
     internal ValueOperand(KeyRange keys) => _keys = keys;
 
-    /// <summary>It is this value.</summary>
+    /// <summary>Creates the condition that the stored value equals the given one.</summary>
     public static Condition operator ==(ValueOperand operand, Bytes value) => operand.Is(Result.Equal, value);
 
-    /// <summary>It is another value.</summary>
+    /// <summary>Creates the condition that the stored value does not equal the given one.</summary>
     public static Condition operator !=(ValueOperand operand, Bytes value) => operand.Is(Result.NotEqual, value);
 
-    /// <summary>It is before this value.</summary>
+    /// <summary>Creates the condition that the stored value sorts before the given one.</summary>
     public static Condition operator <(ValueOperand operand, Bytes value) => operand.Is(Result.Less, value);
 
-    /// <summary>It is behind this value.</summary>
+    /// <summary>Creates the condition that the stored value sorts after the given one.</summary>
     public static Condition operator >(ValueOperand operand, Bytes value) => operand.Is(Result.Greater, value);
 
     private Condition Is(Result result, Bytes value) => new(new Compare

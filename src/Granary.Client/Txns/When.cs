@@ -2,27 +2,30 @@ using Target = Granary.Protos.Compare.Types.CompareTarget;
 
 namespace Granary.Client;
 
-/// <summary>Begins a condition of a txn: <c>When.ModRevision("a") == 7</c>. Of a range, every key must meet it.</summary>
+/// <summary>
+/// Creates the conditions of a transaction, such as <c>When.ModRevision("a") == 7</c>. A condition on a range must hold for every key in
+/// it.
+/// </summary>
 public static class When
 {
-    /// <summary>How often the keys were put since they came to be; 0 for one that is not there.</summary>
+    /// <summary>The version of the keys: the number of puts since creation, or 0 for a key that does not exist.</summary>
     public static NumberOperand Version(KeyRange keys) => new(keys, Target.Version);
 
-    /// <summary>The revision at which the keys came to be; 0 for one that is not there.</summary>
+    /// <summary>The revision at which the keys were created, or 0 for a key that does not exist.</summary>
     public static NumberOperand CreateRevision(KeyRange keys) => new(keys, Target.Create);
 
-    /// <summary>The revision of the last change of the keys; 0 for one that is not there.</summary>
+    /// <summary>The revision at which the keys were last modified, or 0 for a key that does not exist.</summary>
     public static NumberOperand ModRevision(KeyRange keys) => new(keys, Target.Mod);
 
-    /// <summary>The lease of the keys; 0 is none.</summary>
+    /// <summary>The lease ID of the keys, or 0 for none.</summary>
     public static NumberOperand LeaseId(KeyRange keys) => new(keys, Target.Lease);
 
-    /// <summary>The value of the keys. One that is not there has none: it meets no condition.</summary>
+    /// <summary>The value of the keys. Every comparison fails for a key that does not exist.</summary>
     public static ValueOperand Value(KeyRange keys) => new(keys);
 
-    /// <summary>The key is there.</summary>
+    /// <summary>Creates the condition that the key exists.</summary>
     public static Condition Exists(Bytes key) => CreateRevision(key) > 0;
 
-    /// <summary>The key is not there.</summary>
+    /// <summary>Creates the condition that the key does not exist.</summary>
     public static Condition IsMissing(Bytes key) => CreateRevision(key) == 0;
 }

@@ -2,22 +2,26 @@ using Granary.Protos;
 
 namespace Granary.Client;
 
-/// <summary>One change of one key.</summary>
+/// <summary>A change to one key.</summary>
 public sealed record WatchEvent
 {
-    /// <summary>Whether the key was deleted; else it was put.</summary>
+    /// <summary>True for a deletion, false for a put.</summary>
     public required bool IsDeletion { get; init; }
 
-    /// <summary>The pair since. Of a deletion it has the key, and the revision in <see cref="KeyValue.ModRevision"/>.</summary>
+    /// <summary>
+    /// The key-value after the change. For a deletion it contains only the key and, in <see cref="KeyValue.ModRevision"/>, the revision.
+    /// </summary>
     public required KeyValue KeyValue { get; init; }
 
-    /// <summary>The pair of before; null if there was none, it is compacted, or it was not asked for.</summary>
+    /// <summary>
+    /// The key-value before the change. Null if it was not requested, the key did not exist, or that version has been compacted.
+    /// </summary>
     public KeyValue? Previous { get; init; }
 
     /// <summary>The key.</summary>
     public Bytes Key => KeyValue.Key;
 
-    /// <summary>The value; empty of a deletion.</summary>
+    /// <summary>The new value. It is empty for a deletion.</summary>
     public Bytes Value => KeyValue.Value;
 
     /// <summary>The revision of the change.</summary>

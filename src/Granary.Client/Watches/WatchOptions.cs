@@ -2,22 +2,24 @@ using Granary.Protos;
 
 namespace Granary.Client;
 
-/// <summary>What somebody who watches is told.</summary>
+/// <summary>Options for a watch.</summary>
 public sealed record WatchOptions
 {
-    /// <summary>The first revision whose changes are told; 0: what comes from when the watch begins.</summary>
+    /// <summary>The first revision to deliver, or 0 to deliver the changes made after the watch starts.</summary>
     public long StartRevision { get; init; }
 
-    /// <summary>Whether the pairs of before the changes are told, as far as they are not compacted.</summary>
+    /// <summary>Whether events include the previous key-value, unless it has been compacted.</summary>
     public bool ReturnPrevious { get; init; }
 
-    /// <summary>Whether puts are left out.</summary>
+    /// <summary>Whether to filter out puts.</summary>
     public bool ExcludePuts { get; init; }
 
-    /// <summary>Whether deletions are left out.</summary>
+    /// <summary>Whether to filter out deletions.</summary>
     public bool ExcludeDeletions { get; init; }
 
-    /// <summary>Whether it is told also without changes how far the watch has come: when it begins, and now and then when nothing changes.</summary>
+    /// <summary>
+    /// Whether to also deliver progress updates without events: when the watch starts, and periodically while it is idle.
+    /// </summary>
     public bool ReportProgress { get; init; }
 
     internal WatchCreateRequest Request(KeyRange range, long start)
@@ -30,7 +32,7 @@ public sealed record WatchOptions
             PrevKv = ReturnPrevious,
             Fragment = true,
 
-            // Asked for always: without it, a watch of keys that rest would be resumed from a revision that is compacted by then.
+            // Always requested: otherwise an idle watch would resume from a revision that may have been compacted by then.
             ProgressNotify = true,
         };
         if (ExcludePuts)

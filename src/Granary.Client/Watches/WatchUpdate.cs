@@ -1,6 +1,6 @@
 namespace Granary.Client;
 
-/// <summary>What a watch tells at once.</summary>
-/// <param name="Revision">The watch has told all that has changed until this revision, and with it.</param>
-/// <param name="Events">The changes since the update before, in their order; none where only the progress is told.</param>
+/// <summary>A batch of events from a watch.</summary>
+/// <param name="Revision">The watch has delivered all changes up to and including this revision.</param>
+/// <param name="Events">The changes since the previous update, in order. Empty for a progress update.</param>
 public sealed record WatchUpdate(long Revision, IReadOnlyList<WatchEvent> Events);

@@ -5,24 +5,24 @@ using Grpc.Core;
 
 namespace Granary.Client;
 
-/// <summary>One watch, over all the times that it breaks off and goes on: each change once, and in order.</summary>
+/// <summary>One logical watch across any number of reconnections. It delivers each change exactly once and in order.</summary>
 internal sealed class Watching(ICalls calls, KeyRange range, WatchOptions options, TimeProvider time)
 {
-    // A token may be one that a server does not know, more than once where servers come and go.
+    // A server may not know a token, and that can happen repeatedly while servers join and leave.
     private const int MaxRefusals = 3;
 
     private static readonly TimeSpan ShortestPause = TimeSpan.FromMilliseconds(20);
     private static readonly TimeSpan LongestPause = TimeSpan.FromSeconds(2);
 
-    // What has come and is not told yet: the rest of its revision may be in the fragment that follows.
+    // Events received but not yet delivered: the rest of their revision may be in the next fragment.
     private readonly List<WatchEvent> _pending = [];
 
-    // The revision to go on from; 0: it is not known yet. All below it is told or pending.
+    // The revision to resume from, or 0 if it is not known yet. Every earlier revision has been delivered.
     private long _next = options.StartRevision;
     private int _refusals;
 
-    /// <exception cref="CompactedException">What is next is compacted.</exception>
-    /// <exception cref="GranaryException">It is not permitted, or the server refuses it.</exception>
+    /// <exception cref="CompactedException">The next revision has been compacted.</exception>
+    /// <exception cref="GranaryException">The user may not watch the range, or the server rejected the watch.</exception>
     public async IAsyncEnumerable<WatchUpdate> Run([EnumeratorCancellation] CancellationToken cancellationToken)
     {
         var isTold = false;
@@ -48,7 +48,7 @@ internal sealed class Watching(ICalls calls, KeyRange range, WatchOptions option
                     }
                 }
 
-                // What was pending comes again, from the revision that it is of.
+                // The pending events are received again when the watch resumes at their revision.
                 _pending.Clear();
                 Telemetry.Resumed();
             }
@@ -57,7 +57,7 @@ internal sealed class Watching(ICalls calls, KeyRange range, WatchOptions option
         }
     }
 
-    // What comes after now. The first response of a watch says it too late: it may be made after the first changes.
+    // Reads the revision to start after. The watch's first response cannot supply it, because it may be created after the first changes.
     private async ValueTask<bool> HasBegun(CancellationToken cancellationToken)
     {
         try
@@ -72,7 +72,7 @@ internal sealed class Watching(ICalls calls, KeyRange range, WatchOptions option
         }
     }
 
-    // Null as long as it is not whole.
+    // Returns null until at least one revision is complete.
     private WatchUpdate? Take(WatchPart part)
     {
         if (part.CompactRevision != 0)
@@ -87,7 +87,7 @@ internal sealed class Watching(ICalls calls, KeyRange range, WatchOptions option
 
         if (part.IsFragment)
         {
-            // A server may tell very many revisions so: only of the last one the rest may be missing.
+            // Fragments may span many revisions; only the last one can be incomplete.
             _pending.AddRange(part.Events);
             var whole = _pending.FindLastIndex(one => one.Revision < _pending[^1].Revision) + 1;
             if (whole == 0)
@@ -104,13 +104,13 @@ internal sealed class Watching(ICalls calls, KeyRange range, WatchOptions option
         WatchEvent[] events = _pending.Count == 0 ? part.Events : [.. _pending, .. part.Events];
         _pending.Clear();
 
-        // Progress says that all until then is told. That it was created says nothing.
+        // A progress notification means that everything up to its revision was delivered. The creation response implies nothing.
         var revision = events.Length > 0 ? events[^1].Revision : part.IsCreation ? 0 : part.StoreRevision;
         _next = Math.Max(_next, revision + 1);
         return new WatchUpdate(_next - 1, events);
     }
 
-    // False when it has broken off, and can be resumed.
+    // Returns false if the stream was interrupted and can be resumed.
     private async ValueTask<bool> HasNext(IAsyncEnumerator<WatchPart> parts, CancellationToken cancellationToken)
     {
         try
