@@ -2,7 +2,7 @@ using Granary.Client;
 
 namespace Granary.Samples.FollowingGrain;
 
-/// <summary>Has what is below a prefix of the store, and answers from memory. Its key is the prefix.</summary>
+/// <summary>Caches the keys under a prefix and serves them from memory. The grain key is the prefix.</summary>
 internal interface IPrefixGrain : IGrainWithStringKey
 {
     Task<Dictionary<string, string>> All();
@@ -19,7 +19,7 @@ internal sealed partial class PrefixGrain(IGranaryClient client, ILogger<PrefixG
 
     public override async Task OnActivateAsync(CancellationToken cancellationToken)
     {
-        // It goes on between the grain's calls, in turns with them: nothing in it has to be locked.
+        // The loop runs on the grain's scheduler, interleaved with its calls, so it needs no locks.
         var isThere = new TaskCompletionSource();
         _following = Follow(isThere);
         try
@@ -47,7 +47,7 @@ internal sealed partial class PrefixGrain(IGranaryClient client, ILogger<PrefixG
         {
             try
             {
-                // Over lost connections, servers and history.
+                // FollowAsync recovers from lost connections, server failures and compactions.
                 await foreach (var state in client.FollowAsync(KeyRange.Prefix(this.GetPrimaryKeyString()), _ending.Token))
                 {
                     _all = state;
@@ -56,7 +56,7 @@ internal sealed partial class PrefixGrain(IGranaryClient client, ILogger<PrefixG
             }
             catch (GranaryException exception)
             {
-                // It may not read this, or not any more.
+                // For example, the user may not read this prefix.
                 LogBrokenOff(logger, exception.Message);
                 await Task.Delay(TimeSpan.FromSeconds(1), _ending.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing | ConfigureAwaitOptions.ContinueOnCapturedContext);
             }
@@ -67,6 +67,6 @@ internal sealed partial class PrefixGrain(IGranaryClient client, ILogger<PrefixG
         }
     }
 
-    [LoggerMessage(1, LogLevel.Warning, "does not follow for a moment: {Reason}")]
+    [LoggerMessage(1, LogLevel.Warning, "Cannot follow the prefix; retrying: {Reason}")]
     private static partial void LogBrokenOff(ILogger logger, string reason);
 }

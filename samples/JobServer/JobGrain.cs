@@ -3,7 +3,10 @@ using Granary.Orleans;
 
 namespace Granary.Samples.JobServer;
 
-/// <summary>Does the job whose key names it: <c>jobs/a</c> becomes <c>done/a</c>. It is told of the key though nobody calls it, from the first start of the server on.</summary>
+/// <summary>
+/// Processes the job whose key maps to this grain: <c>jobs/a</c> becomes <c>done/a</c>. The implicit subscription activates the grain for
+/// every change since the server first started.
+/// </summary>
 [ImplicitGranarySubscription(Jobs)]
 internal sealed class JobGrain(IGranaryClient client) : Grain, IGranarySubscriber
 {
@@ -17,7 +20,7 @@ internal sealed class JobGrain(IGranaryClient client) : Grain, IGranarySubscribe
         }
     }
 
-    // Once, however often it is told of the job.
+    // The condition makes this idempotent, because a change may be delivered more than once.
     private Task<TxnResult> Do(KeyValue job) => client.Txn()
         .If(When.ModRevision(job.Key) == job.ModRevision)
         .Then(Op.Delete(job.Key), Op.Put("done/" + job.Key.ToString()[Jobs.Length..], job.Value.ToString().ToUpperInvariant()))

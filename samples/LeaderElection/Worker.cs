@@ -2,7 +2,7 @@ using Granary.Client;
 
 namespace Granary.Samples.LeaderElection;
 
-/// <summary>Works as long as it leads. However many processes there are, one of them does.</summary>
+/// <summary>Works while this process is the leader. At most one process holds the leadership at a time.</summary>
 internal sealed partial class Worker(IGranaryClient client, ILogger<Worker> logger) : BackgroundService
 {
     private static readonly string Name = $"{Environment.MachineName}/{Environment.ProcessId}";
@@ -13,7 +13,8 @@ internal sealed partial class Worker(IGranaryClient client, ILogger<Worker> logg
         {
             try
             {
-                // Ends when this process leads. When it is killed, another one does after fifteen seconds; when it is stopped, at once.
+                // Waits until this process is elected. If the leader is killed, another process takes over after the TTL of 15 seconds; if
+                // it shuts down cleanly, immediately.
                 LogWaiting(logger, Name);
                 await using var leadership = await client.CampaignAsync("samples/leader", Name, cancellationToken: stoppingToken);
                 using var leading = CancellationTokenSource.CreateLinkedTokenSource(stoppingToken, leadership.Lost);
@@ -21,14 +22,14 @@ internal sealed partial class Worker(IGranaryClient client, ILogger<Worker> logg
             }
             catch (Exception exception) when (!stoppingToken.IsCancellationRequested)
             {
-                // It is lost, or no server answers.
+                // The leadership was lost, or no server responded.
                 LogNotLeading(logger, exception.Message);
                 await Task.Delay(TimeSpan.FromSeconds(1), stoppingToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             }
         }
     }
 
-    // What is done here, is done with the revision: a later leader has a higher one, so whatever is protected can tell who comes too late.
+    // Pass the revision as a fencing token: a later leader has a higher one, so a protected resource can reject a deposed leader.
     private async Task Lead(long revision, CancellationToken cancellationToken)
     {
         while (true)
@@ -38,12 +39,12 @@ internal sealed partial class Worker(IGranaryClient client, ILogger<Worker> logg
         }
     }
 
-    [LoggerMessage(1, LogLevel.Information, "{Name} waits")]
+    [LoggerMessage(1, LogLevel.Information, "{Name} is waiting to be elected")]
     private static partial void LogWaiting(ILogger logger, string name);
 
-    [LoggerMessage(2, LogLevel.Information, "{Name} leads, fenced by revision {Revision}")]
+    [LoggerMessage(2, LogLevel.Information, "{Name} is the leader, with fencing revision {Revision}")]
     private static partial void LogLeading(ILogger logger, string name, long revision);
 
-    [LoggerMessage(3, LogLevel.Warning, "does not lead: {Reason}")]
+    [LoggerMessage(3, LogLevel.Warning, "Not the leader: {Reason}")]
     private static partial void LogNotLeading(ILogger logger, string reason);
 }

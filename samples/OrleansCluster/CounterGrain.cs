@@ -12,13 +12,15 @@ internal interface ICounterGrain : IGrainWithStringKey
     Task CountEvery(TimeSpan period);
 }
 
-/// <summary>What a counter says.</summary>
-/// <param name="Count">How far it has counted.</param>
-/// <param name="Silo">Which process it is in.</param>
+/// <summary>The state of a counter.</summary>
+/// <param name="Count">The current count.</param>
+/// <param name="Silo">The address of the silo that hosts the grain.</param>
 [GenerateSerializer]
 internal sealed record Reading([property: Id(0)] int Count, [property: Id(1)] string Silo);
 
-/// <summary>Counts, and keeps how far. It adds what anybody puts at <c>add/COUNTER/ANYTHING</c>, though nobody calls it.</summary>
+/// <summary>
+/// A persistent counter. Through an implicit subscription it also adds every number that is put at <c>add/COUNTER/ANYTHING</c>.
+/// </summary>
 [ImplicitGranarySubscription("add/")]
 internal sealed class CounterGrain([PersistentState("count")] IPersistentState<CounterGrain.Counted> counted, ILocalSiloDetails silo)
     : Grain, ICounterGrain, IGranarySubscriber, IRemindable
@@ -34,7 +36,7 @@ internal sealed class CounterGrain([PersistentState("count")] IPersistentState<C
         }
         catch
         {
-            // It may be written or not: whoever comes next reads it anew.
+            // The outcome of the write is unknown, so the next activation reads the state again.
             DeactivateOnIdle();
             throw;
         }
@@ -46,7 +48,7 @@ internal sealed class CounterGrain([PersistentState("count")] IPersistentState<C
 
     public async Task OnChangesAsync(GranaryChanges changes)
     {
-        // It may be told the same again.
+        // Delivery is at least once, so skip the changes that were already counted.
         var numbers = changes.Events
             .Where(change => !change.IsDeletion && change.Revision > counted.State.ToldUntil)
             .Select(static change => int.TryParse(change.KeyValue.Value.ToString(), CultureInfo.InvariantCulture, out var number) ? number : 0)
@@ -66,7 +68,7 @@ internal sealed class CounterGrain([PersistentState("count")] IPersistentState<C
         [Id(0)]
         public int Count { get; set; }
 
-        /// <summary>The revision of the last changes that are counted.</summary>
+        /// <summary>The revision of the last changes that were counted.</summary>
         [Id(1)]
         public long ToldUntil { get; set; }
     }

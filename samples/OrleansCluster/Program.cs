@@ -19,7 +19,7 @@ var app = builder.Build();
 app.MapGet("/{counter}", async (string counter, IGrainFactory grains) => await grains.GetGrain<ICounterGrain>(counter).Read());
 app.MapPost("/{counter}", async (string counter, IGrainFactory grains) => await grains.GetGrain<ICounterGrain>(counter).Add(1));
 
-// From now on the counter counts by itself, whichever silos there are.
+// Registers a reminder that increments the counter, even after silos restart.
 app.MapPost("/{counter}/every/{seconds:int}", async (string counter, int seconds, IGrainFactory grains) =>
     await grains.GetGrain<ICounterGrain>(counter).CountEvery(TimeSpan.FromSeconds(seconds)));
 app.Run();

@@ -3,12 +3,12 @@ using Granary.Client;
 namespace Granary.Samples.RateLimiter;
 
 /// <summary>
-/// So many permits in each window of time. A permit is a key that lives as long as the window, by a lease: nobody has to count, to clean up, or to have the
-/// right time, and processes that come, go or die change nothing.
+/// Allows a fixed number of permits per time window. Each permit is a key whose lease expires after the window, so the limiter needs no
+/// counter, no cleanup and no synchronized clocks, and it is unaffected by processes that start, stop or crash.
 /// </summary>
 internal sealed class LeaseRateLimiter(IGranaryClient client, int permits, TimeSpan window)
 {
-    /// <summary>Takes a permit; null if there is none.</summary>
+    /// <summary>Acquires a permit. Returns null if none is free.</summary>
     public async Task<int?> TryAcquire(string caller, CancellationToken cancellationToken)
     {
         var prefix = $"samples/permits/{caller}/";
@@ -19,7 +19,7 @@ internal sealed class LeaseRateLimiter(IGranaryClient client, int permits, TimeS
             return null;
         }
 
-        // Of two who want the same one, the second takes the next.
+        // If two requests race for the same permit, the loser tries the next one.
         var lease = await client.GrantExpiringLeaseAsync(window, cancellationToken);
         foreach (var permit in free)
         {

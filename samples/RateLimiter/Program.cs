@@ -10,7 +10,7 @@ builder.Services.AddSingleton(services => new LeaseRateLimiter(
 
 var app = builder.Build();
 
-// Counts the calls of one caller at all processes together.
+// The limit applies per caller, across all processes.
 app.MapGet("/{caller}", async (string caller, LeaseRateLimiter limiter, CancellationToken cancellationToken) =>
     await limiter.TryAcquire(caller, cancellationToken) is { } permit
         ? Results.Text($"permit {permit}\n")

@@ -4,7 +4,7 @@ using Microsoft.Extensions.Configuration;
 
 namespace Granary.Configuration;
 
-/// <summary>Settings that follow the keys below a prefix.</summary>
+/// <summary>Provides settings from the keys under a prefix, and watches them for changes.</summary>
 internal sealed class GranaryConfigurationProvider(GranaryConfigurationSource source) : ConfigurationProvider, IDisposable, IAsyncDisposable
 {
     private static readonly TimeSpan Pause = TimeSpan.FromSeconds(1);
@@ -14,19 +14,21 @@ internal sealed class GranaryConfigurationProvider(GranaryConfigurationSource so
     private readonly Lock _loading = new();
     private readonly CancellationTokenSource _ending = new();
 
-    // Whether it is code of the application that follows a change: it may dispose of this, and then nobody waits for it.
+    // Set while application code runs in a reload callback. That code may dispose of the provider, which must not wait for it then.
     private readonly AsyncLocal<bool> _isFollowing = new();
 
-    // By key, in the order of their bytes: of two keys that come to the same setting the last one counts, always.
+    // Sorted by key, so that if two keys map to the same setting, the last one always wins.
     private readonly SortedDictionary<Bytes, string> _pairs = new(Comparer<Bytes>.Create(static (left, right) => left.Span.SequenceCompareTo(right.Span)));
 
-    // The revision that the settings are of; 0: nothing was read yet.
+    // The revision of the settings, or 0 if they must be read in full.
     private long _revision;
     private Task? _following;
     private int _isDisposed;
 
-    /// <summary>Reads all, and follows what changes from then on. To do it again changes nothing: the settings are those of the store.</summary>
-    /// <exception cref="InvalidOperationException">No server answers, and the application is not to start without.</exception>
+    /// <summary>
+    /// Reads all settings and starts watching for changes. Later calls do nothing, because the watch keeps the settings current.
+    /// </summary>
+    /// <exception cref="InvalidOperationException">The settings cannot be read, and the source is not optional.</exception>
     public override void Load()
     {
         lock (_loading)
@@ -36,7 +38,7 @@ internal sealed class GranaryConfigurationProvider(GranaryConfigurationSource so
                 return;
             }
 
-            // Whoever asks may be on a thread that must not be waited on.
+            // Task.Run avoids a deadlock on the caller's synchronization context.
             Task.Run(LoadFirst).GetAwaiter().GetResult();
             _following = Task.Run(Follow);
         }
@@ -75,7 +77,7 @@ internal sealed class GranaryConfigurationProvider(GranaryConfigurationSource so
         {
             if (!source.IsOptional)
             {
-                // Nobody disposes of what was not built.
+                // The configuration is not built, so nothing else disposes of this provider.
                 await _client.DisposeAsync().ConfigureAwait(false);
                 throw new InvalidOperationException(
                     $"The configuration under '{_prefix}' could not be read from {string.Join(", ", source.Client.Endpoints)}: {exception.Message}"
@@ -85,7 +87,7 @@ internal sealed class GranaryConfigurationProvider(GranaryConfigurationSource so
         }
     }
 
-    /// <summary>Reads all, and tries again for as long as no server answers and there is time.</summary>
+    /// <summary>Reads all settings, retrying transient errors until the load timeout.</summary>
     private async Task ReadFirst(CancellationToken patience)
     {
         while (true)
@@ -97,7 +99,7 @@ internal sealed class GranaryConfigurationProvider(GranaryConfigurationSource so
             }
             catch (CompactedException) when (!patience.IsCancellationRequested)
             {
-                // The revision that was read: the newest one is there.
+                // The revision was compacted during the read; retry at the latest one.
             }
             catch (GranaryException exception) when (exception.StatusCode is StatusCode.Unavailable or StatusCode.DeadlineExceeded)
             {
@@ -132,7 +134,7 @@ internal sealed class GranaryConfigurationProvider(GranaryConfigurationSource so
             }
             catch (CompactedException)
             {
-                // What has changed since is not all there any more: all is read anew.
+                // The missed changes have been compacted, so read all settings again.
                 _revision = 0;
             }
             catch (Exception exception)
@@ -172,7 +174,7 @@ internal sealed class GranaryConfigurationProvider(GranaryConfigurationSource so
         (Data, _revision) = (Settings(), update.Revision);
     }
 
-    // New ones each time: who reads meanwhile has those of before, all of them.
+    // Builds a new dictionary each time, so that concurrent readers see a consistent earlier state.
     private Dictionary<string, string?> Settings()
     {
         var settings = new Dictionary<string, string?>(StringComparer.OrdinalIgnoreCase);
@@ -188,7 +190,7 @@ internal sealed class GranaryConfigurationProvider(GranaryConfigurationSource so
         return settings;
     }
 
-    // What has gone wrong, by servers or by who was told of a change, stops nothing.
+    // An error from a server or from a reload callback is reported, and does not stop the watch.
     private async Task Rest(Exception exception)
     {
         if (_ending.IsCancellationRequested)
@@ -202,7 +204,7 @@ internal sealed class GranaryConfigurationProvider(GranaryConfigurationSource so
         }
         catch (Exception)
         {
-            // There is nobody else to tell.
+            // An error in the error handler cannot be reported anywhere.
         }
 
         await Task.Delay(Pause, _ending.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);

@@ -3,27 +3,30 @@ using Microsoft.Extensions.Configuration;
 
 namespace Granary.Configuration;
 
-/// <summary>Where configuration comes from: the keys below a prefix.</summary>
+/// <summary>A configuration source that reads the keys under a prefix.</summary>
 public sealed class GranaryConfigurationSource : IConfigurationSource
 {
-    /// <summary>Where the servers are, and how they are called.</summary>
+    /// <summary>The endpoints, credentials and timeouts of the source's client.</summary>
     public GranaryClientOptions Client { get; } = new();
 
-    /// <summary>What the keys begin with, such as <c>config/</c>. What follows is the setting's name, with <c>/</c> or <c>:</c> between its parts.</summary>
+    /// <summary>
+    /// The key prefix, such as <c>config/</c>. The rest of a key is the name of the setting, with <c>/</c> or <c>:</c> between its
+    /// sections.
+    /// </summary>
     public string Prefix { get; set; } = "";
 
     /// <summary>
-    /// Whether an application starts without it when no server answers. It has the settings then as soon as one does. Else the start fails. What was
-    /// read once stays when the servers go away, either way.
+    /// Whether the application starts even if the settings cannot be read. If true, they are loaded as soon as a server responds; if false,
+    /// startup fails. In both cases, loaded settings remain available while the servers are unreachable.
     /// </summary>
     public bool IsOptional { get; set; }
 
-    /// <summary>How long a start waits for the servers.</summary>
+    /// <summary>How long startup waits for the settings. The default is 10 seconds.</summary>
     public TimeSpan LoadTimeout { get; set; } = TimeSpan.FromSeconds(10);
 
     /// <summary>
-    /// Is told what goes wrong while the application runs: the settings cannot be read, or one who is told of a change throws. They are followed
-    /// further. That a connection is lost is no error: what changes meanwhile is told when it is there again.
+    /// Called for errors after startup: the settings cannot be read, or a reload callback throws. The provider keeps watching. A lost
+    /// connection is not an error; the changes made in the meantime are applied after reconnecting.
     /// </summary>
     public Action<Exception>? OnError { get; set; }
 

@@ -5,12 +5,18 @@ using Microsoft.Extensions.DependencyInjection;
 
 namespace Granary.DataProtection;
 
-/// <summary>Has data protection keep its keys in the store.</summary>
+/// <summary>Stores ASP.NET Core Data Protection keys in Granary or etcd.</summary>
 public static class GranaryDataProtectionExtensions
 {
-    /// <summary>Keeps the keys below a prefix, by the services' <see cref="IGranaryClient"/>.</summary>
-    /// <param name="builder">The application's data protection.</param>
-    /// <param name="prefix">What their names in the store begin with: one for each application.</param>
+    /// <summary>Stores the key ring under a prefix, using the registered <see cref="IGranaryClient"/>.</summary>
+    /// <param name="builder">The data protection builder.</param>
+    /// <param name="prefix">The key prefix. Use a different one for each application.</param>
+    /// <example>
+    /// <code>
+    /// builder.Services.AddGranaryClient(options =&gt; options.Endpoints.Add("http://localhost:2379"));
+    /// builder.Services.AddDataProtection().PersistKeysToGranary("data-protection/shop/");
+    /// </code>
+    /// </example>
     public static IDataProtectionBuilder PersistKeysToGranary(this IDataProtectionBuilder builder, string prefix = "data-protection/")
     {
         ArgumentNullException.ThrowIfNull(builder);

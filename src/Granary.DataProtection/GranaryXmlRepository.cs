@@ -4,8 +4,14 @@ using Microsoft.AspNetCore.DataProtection.Repositories;
 
 namespace Granary.DataProtection;
 
-/// <summary>The elements of data protection, keys and revocations, each at a key below a prefix. Data protection asks for them synchronously, and rarely.</summary>
-/// <remarks>Each method throws <see cref="GranaryException"/> where no server answers, or one refuses: data protection logs it and tries again.</remarks>
+/// <summary>
+/// Stores each data protection element (a key or a revocation) in one key under a prefix. The interface is synchronous, but it is called
+/// rarely.
+/// </summary>
+/// <remarks>
+/// Reading and storing throw <see cref="GranaryException"/> if no server responds or the request is rejected. Data protection logs the
+/// error and retries.
+/// </remarks>
 internal sealed class GranaryXmlRepository(IGranaryClient client, string prefix) : IDeletableXmlRepository
 {
     public IReadOnlyCollection<XElement> GetAllElements() => [.. Read().Select(static pair => XElement.Parse(pair.Value.ToString()))];
@@ -14,7 +20,7 @@ internal sealed class GranaryXmlRepository(IGranaryClient client, string prefix)
     {
         ArgumentNullException.ThrowIfNull(element);
 
-        // The name is for people, and may be missing: it is in the key as far as it is there.
+        // The friendly name is optional. If there is one, it becomes part of the key.
         var name = string.IsNullOrEmpty(friendlyName) ? Guid.NewGuid().ToString() : friendlyName;
         var text = element.ToString(SaveOptions.DisableFormatting);
         Wait(() => client.PutAsync(prefix + name, text));
@@ -57,7 +63,7 @@ internal sealed class GranaryXmlRepository(IGranaryClient client, string prefix)
         return pairs;
     });
 
-    // Whatever context the caller is in: nothing in it is waited for.
+    // Task.Run avoids a deadlock on the caller's synchronization context.
     private static T Wait<T>(Func<Task<T>> call) => Task.Run(call).GetAwaiter().GetResult();
 
     private sealed class StoredElement(KeyValue pair) : IDeletableElement

@@ -4,7 +4,17 @@ using Medallion.Threading;
 
 namespace Granary.DistributedLock;
 
-/// <summary>A lock that one process has at a time. It is the one of <c>etcdctl lock</c> and of <see cref="GranaryCoordination.LockAsync"/>; who waits for it gets it in turn.</summary>
+/// <summary>
+/// A distributed mutex, compatible with <c>etcdctl lock</c> and <see cref="GranaryCoordination.LockAsync"/>. Waiters acquire it in the
+/// order of their requests.
+/// </summary>
+/// <example>
+/// <code>
+/// var reportLock = new GranaryDistributedLock("locks/report", client);
+/// await using var handle = await reportLock.AcquireAsync(TimeSpan.FromSeconds(30));
+/// await WriteReportAsync(handle.HandleLostToken);
+/// </code>
+/// </example>
 public sealed class GranaryDistributedLock : IDistributedLock
 {
     private static readonly TimeSpan FirstAttemptTimeout = TimeSpan.FromSeconds(2);
@@ -12,9 +22,15 @@ public sealed class GranaryDistributedLock : IDistributedLock
     private readonly IGranaryClient _client;
     private readonly TimeSpan? _timeToLive;
 
-    /// <param name="name">What is locked. All keys that begin with it and a slash are the lock's, so another lock's name does not begin so either.</param>
+    /// <summary>Creates a lock without acquiring it.</summary>
+    /// <param name="name">
+    /// The name of the lock. The lock owns all keys that start with this name and a slash, so no other lock's name may start that way.
+    /// </param>
     /// <param name="client">The client.</param>
-    /// <param name="timeToLive">How long the lock outlives a process that is killed; null: <see cref="GranaryCoordination.DefaultTimeToLive"/>.</param>
+    /// <param name="timeToLive">
+    /// How long the lock remains held after its holder crashes or disconnects, or null for
+    /// <see cref="GranaryCoordination.DefaultTimeToLive"/>.
+    /// </param>
     public GranaryDistributedLock(string name, IGranaryClient client, TimeSpan? timeToLive = null)
     {
         ArgumentException.ThrowIfNullOrEmpty(name);
@@ -30,33 +46,37 @@ public sealed class GranaryDistributedLock : IDistributedLock
     /// <inheritdoc/>
     public string Name { get; }
 
-    /// <summary>Takes the lock, if it can be had in time. Blocks this thread meanwhile: rather use <see cref="TryAcquireAsync"/>.</summary>
-    /// <param name="timeout">How long; zero: only if it is free; <see cref="Timeout.InfiniteTimeSpan"/>: until it is.</param>
-    /// <param name="cancellationToken">Gives up.</param>
-    /// <returns>Null if it could not be had.</returns>
+    /// <summary>Tries to acquire the lock within a timeout. Blocks the calling thread; prefer <see cref="TryAcquireAsync"/>.</summary>
+    /// <param name="timeout">
+    /// How long to wait. Zero acquires the lock only if it is free; <see cref="Timeout.InfiniteTimeSpan"/> waits indefinitely.
+    /// </param>
+    /// <param name="cancellationToken">A token that cancels the wait.</param>
+    /// <returns>A handle that releases the lock, or null if the timeout elapsed.</returns>
     public GranaryDistributedLockHandle? TryAcquire(TimeSpan timeout = default, CancellationToken cancellationToken = default) =>
         Blocking(() => TryAcquireAsync(timeout, cancellationToken));
 
-    /// <summary>Takes the lock. Blocks this thread meanwhile: rather use <see cref="AcquireAsync"/>.</summary>
-    /// <param name="timeout">How long it may take; null: for ever.</param>
-    /// <param name="cancellationToken">Gives up.</param>
-    /// <exception cref="TimeoutException">It could not be had in time.</exception>
+    /// <summary>Acquires the lock. Blocks the calling thread; prefer <see cref="AcquireAsync"/>.</summary>
+    /// <param name="timeout">How long to wait, or null to wait indefinitely.</param>
+    /// <param name="cancellationToken">A token that cancels the wait.</param>
+    /// <exception cref="TimeoutException">The timeout elapsed.</exception>
     public GranaryDistributedLockHandle Acquire(TimeSpan? timeout = null, CancellationToken cancellationToken = default) =>
         Blocking(() => AcquireAsync(timeout, cancellationToken));
 
-    /// <summary>Takes the lock, if it can be had in time.</summary>
-    /// <param name="timeout">How long; zero: only if it is free; <see cref="Timeout.InfiniteTimeSpan"/>: until it is.</param>
-    /// <param name="cancellationToken">Gives up.</param>
-    /// <returns>Null if it could not be had.</returns>
-    /// <exception cref="GranaryException">No server answers, or it refuses.</exception>
+    /// <summary>Tries to acquire the lock within a timeout.</summary>
+    /// <param name="timeout">
+    /// How long to wait. Zero acquires the lock only if it is free; <see cref="Timeout.InfiniteTimeSpan"/> waits indefinitely.
+    /// </param>
+    /// <param name="cancellationToken">A token that cancels the wait.</param>
+    /// <returns>A handle that releases the lock, or null if the timeout elapsed.</returns>
+    /// <exception cref="GranaryException">No server responded, or the request was rejected.</exception>
     public ValueTask<GranaryDistributedLockHandle?> TryAcquireAsync(TimeSpan timeout = default, CancellationToken cancellationToken = default) =>
         TryAcquireWithin(Validated(timeout), cancellationToken);
 
-    /// <summary>Takes the lock.</summary>
-    /// <param name="timeout">How long it may take; null: for ever.</param>
-    /// <param name="cancellationToken">Gives up.</param>
-    /// <exception cref="TimeoutException">It could not be had in time.</exception>
-    /// <exception cref="GranaryException">No server answers, or it refuses.</exception>
+    /// <summary>Acquires the lock.</summary>
+    /// <param name="timeout">How long to wait, or null to wait indefinitely.</param>
+    /// <param name="cancellationToken">A token that cancels the wait.</param>
+    /// <exception cref="TimeoutException">The timeout elapsed.</exception>
+    /// <exception cref="GranaryException">No server responded, or the request was rejected.</exception>
     public ValueTask<GranaryDistributedLockHandle> AcquireAsync(TimeSpan? timeout = null, CancellationToken cancellationToken = default) =>
         AcquireWithin(Validated(timeout ?? Timeout.InfiniteTimeSpan), cancellationToken);
 
@@ -70,7 +90,7 @@ public sealed class GranaryDistributedLock : IDistributedLock
     ValueTask<IDistributedSynchronizationHandle> IDistributedLock.AcquireAsync(TimeSpan? timeout, CancellationToken cancellationToken) =>
         Upcast<GranaryDistributedLockHandle, IDistributedSynchronizationHandle>(AcquireAsync(timeout, cancellationToken));
 
-    // Away from whatever scheduler this thread has, which may be waiting for this very thread.
+    // Runs on the thread pool, because the caller's scheduler may need the thread that is blocked here.
     internal static T Blocking<T>(Func<ValueTask<T>> work) => Task.Run(() => work().AsTask()).GetAwaiter().GetResult();
 
     // Not in an async method: DistributedLock's contract is to throw this synchronously.

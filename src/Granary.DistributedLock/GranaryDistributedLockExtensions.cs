@@ -4,12 +4,24 @@ using Microsoft.Extensions.DependencyInjection;
 
 namespace Granary.DistributedLock;
 
-/// <summary>Has an application's locks in Granary or etcd.</summary>
+/// <summary>Registers distributed locks that are stored in Granary or etcd.</summary>
 public static class GranaryDistributedLockExtensions
 {
-    /// <summary>Services that ask for an <see cref="IDistributedLockProvider"/> get locks of the <see cref="IGranaryClient"/>, which <c>AddGranaryClient</c> adds.</summary>
-    /// <param name="services">The services.</param>
-    /// <param name="timeToLive">How long a lock outlives a process that is killed; null: <see cref="GranaryCoordination.DefaultTimeToLive"/>.</param>
+    /// <summary>
+    /// Registers an <see cref="IDistributedLockProvider"/> that uses the <see cref="IGranaryClient"/> registered by
+    /// <c>AddGranaryClient</c>.
+    /// </summary>
+    /// <param name="services">The service collection.</param>
+    /// <param name="timeToLive">
+    /// How long a lock remains held after its holder crashes or disconnects, or null for
+    /// <see cref="GranaryCoordination.DefaultTimeToLive"/>.
+    /// </param>
+    /// <example>
+    /// <code>
+    /// builder.Services.AddGranaryClient(options =&gt; options.Endpoints.Add("http://localhost:2379"));
+    /// builder.Services.AddGranaryDistributedLocks();
+    /// </code>
+    /// </example>
     public static IServiceCollection AddGranaryDistributedLocks(this IServiceCollection services, TimeSpan? timeToLive = null)
     {
         ArgumentNullException.ThrowIfNull(services);

@@ -3,7 +3,7 @@ using Medallion.Threading;
 
 namespace Granary.DistributedLock;
 
-/// <summary>A lock that is held until this is disposed of, or lost.</summary>
+/// <summary>An acquired lock. It is held until this handle is disposed of or the lock is lost.</summary>
 public sealed class GranaryDistributedLockHandle : IDistributedSynchronizationHandle
 {
     private readonly HeldLock _held;
@@ -23,10 +23,16 @@ public sealed class GranaryDistributedLockHandle : IDistributedSynchronizationHa
     /// <summary>Releases the lock of a handle that was abandoned without being disposed of, and signals that as a loss.</summary>
     ~GranaryDistributedLockHandle() => ThreadPool.UnsafeQueueUserWorkItem(static held => _ = held.DisposeAsync().AsTask(), _held, preferLocal: false);
 
-    /// <summary>The fencing revision: each holder's is higher than those of all before. What is protected by the lock refuses a lower one than it has seen.</summary>
+    /// <summary>
+    /// The fencing token: a revision that is higher than that of every earlier holder. A protected resource should reject a token lower
+    /// than the highest it has seen.
+    /// </summary>
     public long Revision => _held.Revision;
 
-    /// <summary>The key by which it is held. A txn with <c>When.Exists(handle.Key)</c> does nothing once the lock is lost.</summary>
+    /// <summary>
+    /// The key that represents the lock. Guard a transaction with <c>When.Exists(handle.Key)</c> so that it has no effect once the lock is
+    /// lost.
+    /// </summary>
     public Bytes Key => _held.Key;
 
     /// <summary>Canceled when the lock is lost: its key was deleted, its lease was revoked, or no server was reachable for its TTL. Releasing the lock does not cancel it.</summary>
@@ -40,7 +46,7 @@ public sealed class GranaryDistributedLockHandle : IDistributedSynchronizationHa
         }
     }
 
-    /// <summary>Gives it back. Blocks this thread until that is done: rather use <see cref="DisposeAsync"/>.</summary>
+    /// <summary>Releases the lock. Blocks the calling thread; prefer <see cref="DisposeAsync"/>.</summary>
     public void Dispose()
     {
         GC.SuppressFinalize(this);
@@ -51,7 +57,7 @@ public sealed class GranaryDistributedLockHandle : IDistributedSynchronizationHa
         });
     }
 
-    /// <summary>Gives it back.</summary>
+    /// <summary>Releases the lock.</summary>
     public async ValueTask DisposeAsync()
     {
         if (Interlocked.Exchange(ref _isDisposed, 1) == 0)

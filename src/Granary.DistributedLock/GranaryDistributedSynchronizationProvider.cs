@@ -3,12 +3,14 @@ using Medallion.Threading;
 
 namespace Granary.DistributedLock;
 
-/// <summary>Makes locks by their name.</summary>
+/// <summary>Creates distributed locks by name.</summary>
 /// <param name="client">The client.</param>
-/// <param name="timeToLive">How long a lock outlives a process that is killed; null: <see cref="GranaryCoordination.DefaultTimeToLive"/>.</param>
+/// <param name="timeToLive">
+/// How long a lock remains held after its holder crashes or disconnects, or null for <see cref="GranaryCoordination.DefaultTimeToLive"/>.
+/// </param>
 public sealed class GranaryDistributedSynchronizationProvider(IGranaryClient client, TimeSpan? timeToLive = null) : IDistributedLockProvider
 {
-    /// <summary>The lock of a name.</summary>
+    /// <summary>Creates the lock with a name, without acquiring it.</summary>
     public GranaryDistributedLock CreateLock(string name) => new(name, client, timeToLive);
 
     IDistributedLock IDistributedLockProvider.CreateLock(string name) => CreateLock(name);

@@ -23,12 +23,21 @@ using Orleans.Storage;
 namespace Granary.Orleans;
 
 /// <summary>
-/// Has an Orleans cluster keep what it has to keep in Granary or etcd. All use the <see cref="IGranaryClient"/> of the services: <c>AddGranaryClient</c>
-/// says where the servers are.
+/// Registers Orleans providers that store their data in Granary or etcd. All of them use the <see cref="IGranaryClient"/> registered by
+/// <c>AddGranaryClient</c>.
 /// </summary>
+/// <example>
+/// <code>
+/// builder.Services.AddGranaryClient(options =&gt; options.Endpoints.Add("http://localhost:2379"));
+/// builder.UseOrleans(silo =&gt; silo
+///     .UseGranaryClustering()
+///     .AddGranaryGrainStorageAsDefault()
+///     .UseGranaryReminderService());
+/// </code>
+/// </example>
 public static class GranaryHostingExtensions
 {
-    /// <summary>Silos find each other by the store, and see at once who comes and goes.</summary>
+    /// <summary>Keeps the cluster's membership table in the store. Silos watch it, so they see membership changes immediately.</summary>
     public static ISiloBuilder UseGranaryClustering(this ISiloBuilder builder)
     {
         ArgumentNullException.ThrowIfNull(builder);
@@ -38,7 +47,7 @@ public static class GranaryHostingExtensions
         return builder;
     }
 
-    /// <summary>A client finds the silos by the store.</summary>
+    /// <summary>Configures an Orleans client to discover its gateways from the membership table in the store.</summary>
     public static IClientBuilder UseGranaryClustering(this IClientBuilder builder)
     {
         ArgumentNullException.ThrowIfNull(builder);
@@ -47,14 +56,14 @@ public static class GranaryHostingExtensions
         return builder;
     }
 
-    /// <summary>Grains keep their state in the store, unless they name another storage.</summary>
+    /// <summary>Adds the store as the default grain storage provider.</summary>
     public static ISiloBuilder AddGranaryGrainStorageAsDefault(this ISiloBuilder builder, Action<GranaryGrainStorageOptions>? configure = null) =>
         builder.AddGranaryGrainStorage(ProviderConstants.DEFAULT_STORAGE_PROVIDER_NAME, configure);
 
-    /// <summary>Grains that name this storage keep their state in the store.</summary>
-    /// <param name="builder">The silo.</param>
-    /// <param name="name">The storage's name.</param>
-    /// <param name="configure">Says how, if not as usual.</param>
+    /// <summary>Adds the store as a named grain storage provider.</summary>
+    /// <param name="builder">The silo builder.</param>
+    /// <param name="name">The name of the provider.</param>
+    /// <param name="configure">Configures the provider, or null for the defaults.</param>
     public static ISiloBuilder AddGranaryGrainStorage(this ISiloBuilder builder, string name, Action<GranaryGrainStorageOptions>? configure = null)
     {
         ArgumentNullException.ThrowIfNull(builder);
@@ -74,7 +83,7 @@ public static class GranaryHostingExtensions
         return builder;
     }
 
-    /// <summary>Grains' reminders are kept in the store.</summary>
+    /// <summary>Keeps the reminder table in the store.</summary>
     public static ISiloBuilder UseGranaryReminderService(this ISiloBuilder builder)
     {
         ArgumentNullException.ThrowIfNull(builder);
@@ -84,13 +93,13 @@ public static class GranaryHostingExtensions
         return builder;
     }
 
-    /// <summary>Where grains are is kept in the store, unless they name another directory.</summary>
+    /// <summary>Adds the store as the default grain directory.</summary>
     public static ISiloBuilder UseGranaryGrainDirectoryAsDefault(this ISiloBuilder builder) =>
         builder.AddGranaryGrainDirectory(GrainDirectoryAttribute.DEFAULT_GRAIN_DIRECTORY);
 
-    /// <summary>Where the grains are that name this directory is kept in the store.</summary>
-    /// <param name="builder">The silo.</param>
-    /// <param name="name">The directory's name.</param>
+    /// <summary>Adds the store as a named grain directory.</summary>
+    /// <param name="builder">The silo builder.</param>
+    /// <param name="name">The name of the directory.</param>
     public static ISiloBuilder AddGranaryGrainDirectory(this ISiloBuilder builder, string name)
     {
         ArgumentNullException.ThrowIfNull(builder);
@@ -103,7 +112,10 @@ public static class GranaryHostingExtensions
             services.GetRequiredService<ILogger<GranaryGrainDirectory>>()));
     }
 
-    /// <summary>Silos that share something out by leases, such as streams with <c>UseLeaseBasedQueueBalancer</c> their queues, have those in the store.</summary>
+    /// <summary>
+    /// Adds the store as the lease provider, which <c>UseLeaseBasedQueueBalancer</c> uses to distribute stream queues among silos, for
+    /// example.
+    /// </summary>
     public static ISiloBuilder UseGranaryLeaseProvider(this ISiloBuilder builder)
     {
         ArgumentNullException.ThrowIfNull(builder);
@@ -113,8 +125,9 @@ public static class GranaryHostingExtensions
     }
 
     /// <summary>
-    /// Grains of the classes that have <see cref="ImplicitGranarySubscriptionAttribute"/> are told of their keys, from the first start of a silo with it on. Each change is
-    /// told, in order, at least once, over lost servers and silos, and what has changed while no silo was there is told by the next one.
+    /// Delivers changes to the grain classes marked with <see cref="ImplicitGranarySubscriptionAttribute"/>, starting when a silo first
+    /// runs with the subscription. Each change is delivered in order and at least once, even if servers or silos fail. Changes made while
+    /// no silo is running are delivered when one starts.
     /// </summary>
     public static ISiloBuilder AddGranaryImplicitSubscriptions(this ISiloBuilder builder)
     {

@@ -1,12 +1,19 @@
+using Granary.Server.Commands;
 using Granary.Server.Configuration;
 using Granary.Server.Hosting;
 
 namespace Granary.Server;
 
 /// <summary>
-/// A server in a program of yours: the silo has your grains and services beside its own. Other servers that share its log can be programs of yours,
-/// or plain ones, in one Orleans cluster.
+/// Hosts a Granary server in your own program, with your grains and services in the same silo. Servers that share its log form one Orleans
+/// cluster, and can be other such hosts or plain <c>granary</c> servers.
 /// </summary>
+/// <example>
+/// <code>
+/// // Program.cs: accepts the flags of granary, and gives your grains an IGranaryClient.
+/// return await GranaryHost.RunAsync(args, silo =&gt; silo.AddGranaryClient());
+/// </code>
+/// </example>
 public sealed class GranaryHost : IAsyncDisposable
 {
     private readonly GranaryServer _server;
@@ -17,18 +24,19 @@ public sealed class GranaryHost : IAsyncDisposable
     public IServiceProvider Services => _server.Services;
 
     /// <summary>
-    /// Completes with the reason when the server can write no more, when other servers that share its log have declared its silo dead, or when a background
-    /// service of yours has failed: dispose of it then, and end the program, so that it is started anew. <see cref="RunAsync"/> does so by itself.
+    /// Completes with the reason when the server can no longer write, when the other members have declared its silo dead, or when one of
+    /// your background services has failed. Dispose of the host and exit then, so that a supervisor can restart the process.
+    /// <see cref="RunAsync"/> does this automatically.
     /// </summary>
     public Task<string> Failed => _server.Failed;
 
     /// <summary>
-    /// The command <c>granary</c> with your grains: it reads flags, environment and configuration file as that does, serves until the process is told to
-    /// stop, and finishes what is in flight.
+    /// Runs the <c>granary</c> command with your grains. It reads the same flags, environment variables and configuration file, serves
+    /// until the process receives a stop signal, and then finishes the requests in flight.
     /// </summary>
-    /// <param name="args">What the program was called with.</param>
-    /// <param name="configureSilo">Adds to the silo what is yours.</param>
-    /// <returns>The exit code; what is wrong stands on standard error.</returns>
+    /// <param name="args">The command-line arguments.</param>
+    /// <param name="configureSilo">Adds your grains and services to the silo.</param>
+    /// <returns>The exit code. Errors are written to standard error.</returns>
     public static Task<int> RunAsync(string[] args, Action<ISiloBuilder> configureSilo)
     {
         ArgumentNullException.ThrowIfNull(args);
@@ -42,11 +50,22 @@ public sealed class GranaryHost : IAsyncDisposable
         return CommandLine.Run(args, configureSilo);
     }
 
-    /// <summary>Starts a server; it serves when this returns, and until it is disposed.</summary>
-    /// <param name="settings">The command's flags by name: <c>["data-dir"] = "/var/lib/app"</c>. Nothing is taken from the environment.</param>
-    /// <param name="configureSilo">Adds to the silo what is yours.</param>
-    /// <param name="cancellationToken">Gives up.</param>
-    /// <exception cref="InvalidOperationException">A setting cannot be used, or the server cannot start with them; the message says what to do.</exception>
+    /// <summary>Starts a server. It is ready when the task completes, and serves until it is disposed of.</summary>
+    /// <param name="settings">
+    /// The command's flags by name, such as <c>["data-dir"] = "/var/lib/app"</c>. Environment variables are not read.
+    /// </param>
+    /// <param name="configureSilo">Adds your grains and services to the silo.</param>
+    /// <param name="cancellationToken">A token that cancels the startup.</param>
+    /// <exception cref="InvalidOperationException">
+    /// A setting is invalid, or the server cannot start. The message gives the cause.
+    /// </exception>
+    /// <example>
+    /// <code>
+    /// var settings = new Dictionary&lt;string, string&gt; { ["data-dir"] = "/var/lib/app" };
+    /// await using var host = await GranaryHost.StartAsync(settings, silo =&gt; silo.AddGranaryClient());
+    /// await host.Services.GetRequiredService&lt;IGranaryClient&gt;().PutAsync("greeting", "hello");
+    /// </code>
+    /// </example>
     public static async Task<GranaryHost> StartAsync(
         IReadOnlyDictionary<string, string> settings, Action<ISiloBuilder> configureSilo, CancellationToken cancellationToken = default)
     {
@@ -69,6 +88,6 @@ public sealed class GranaryHost : IAsyncDisposable
         }
     }
 
-    /// <summary>Stops accepting, finishes what is in flight for ten seconds at most, and closes the storage.</summary>
+    /// <summary>Stops accepting requests, waits up to ten seconds for those in flight, and closes the storage.</summary>
     public ValueTask DisposeAsync() => _server.DisposeAsync();
 }

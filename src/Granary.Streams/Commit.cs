@@ -3,13 +3,17 @@ using Granary.Protos;
 
 namespace Granary.Streams;
 
-/// <summary>One commit as the stream carries it: everything that changed at one revision, or where, if it is very much.</summary>
-/// <param name="Revision">The revision; its successor is the next commit's.</param>
-/// <param name="Events">What changed, in order, each with its previous pair where it has one that is not compacted. Not to be changed.</param>
-/// <param name="TraceParent">The W3C trace context of the commit's span, or null when no request in it is sampled.</param>
+/// <summary>
+/// One item of the commit stream: all changes of one revision or, for a very large commit, the key ranges that it changed.
+/// </summary>
+/// <param name="Revision">The revision. Consecutive commits have consecutive revisions.</param>
+/// <param name="Events">
+/// The changes in order, each with its previous key-value if one exists and has not been compacted. Do not modify them.
+/// </param>
+/// <param name="TraceParent">The W3C trace context of the commit's span, or null if none of its requests is sampled.</param>
 /// <param name="Unlisted">
-/// Null, unless the commit changed so much that its events are not listed here: then the ranges in which it changed keys. Who wants the events
-/// reads them by a watch from the revision on.
+/// Null, unless the commit is too large to list its events. It then holds the ranges in which keys changed; watch from this revision to
+/// read the events.
 /// </param>
 [GenerateSerializer, Immutable, Alias("Granary.Commit")]
 public sealed record Commit(
@@ -22,8 +26,10 @@ public sealed record Commit(
     public bool HasPrevious => Unlisted is null;
 }
 
-/// <summary>A range of keys as the stream carries it.</summary>
-/// <param name="Key">The first key.</param>
-/// <param name="RangeEnd">What a request names as <c>range_end</c>: the key behind the last one, empty for the one key, the byte zero for no end.</param>
+/// <summary>A key range in the commit stream.</summary>
+/// <param name="Key">The inclusive start of the range.</param>
+/// <param name="RangeEnd">
+/// The exclusive end, encoded as etcd's <c>range_end</c>: empty for a single key, or one zero byte for no upper bound.
+/// </param>
 [GenerateSerializer, Immutable, Alias("Granary.CommitRange")]
 public readonly record struct CommitRange([property: Id(0)] ByteString Key, [property: Id(1)] ByteString RangeEnd);

@@ -10,18 +10,19 @@ using Orleans.Streams;
 
 namespace Granary.Streams;
 
-/// <summary>Puts the streams of commits on a silo.</summary>
+/// <summary>Adds the commit streams to a silo.</summary>
 public static class GranaryStreamsExtensions
 {
     private static readonly TimeSpan Never = TimeSpan.FromDays(3650);
 
     /// <summary>
-    /// Adds the persistent stream providers over the silo's <see cref="Replica"/>: read only, rewindable to any revision that is not compacted, in
-    /// order, each commit at least once. Subscriptions live as long as the silos do.
+    /// Adds the persistent stream providers that read the silo's <see cref="Replica"/>. The streams are read-only, deliver each commit in
+    /// order and at least once, and can be rewound to any revision that has not been compacted. Subscriptions are kept in memory, so they
+    /// do not outlive the silos.
     /// </summary>
     public static ISiloBuilder AddGranaryStreams(this ISiloBuilder silo)
     {
-        // By generated codecs: the default, JSON by reflection, does not work in a native server.
+        // Uses the generated codecs, because the default serializer (reflection-based JSON) does not work under Native AOT.
         silo.AddMemoryGrainStorage(
             "PubSubStore",
             static (OptionsBuilder<MemoryGrainStorageOptions> store) =>
@@ -44,7 +45,7 @@ public static class GranaryStreamsExtensions
                 agent.BatchContainerBatchSize = 1;
                 agent.GetQueueMsgsTimerPeriod = TimeSpan.FromMilliseconds(10);
 
-                // There is one stream, and a pause in it is no reason to forget who follows it.
+                // There is only one stream, and it must keep its subscribers while it is idle.
                 agent.StreamInactivityPeriod = Never;
             }));
             streams.ConfigureStreamPubSub(subscriptions);

@@ -2,7 +2,7 @@ using Orleans.Streams;
 
 namespace Granary.Streams;
 
-/// <summary>A place in the stream of commits: a revision. To subscribe with one is to be told of that revision and all that follow.</summary>
+/// <summary>A position in the commit stream. A subscription with this token receives its revision and all later ones.</summary>
 [GenerateSerializer, Immutable, Alias("Granary.RevisionToken")]
 public sealed class RevisionToken : StreamSequenceToken
 {
@@ -11,7 +11,7 @@ public sealed class RevisionToken : StreamSequenceToken
     [Id(0)]
     public override long SequenceNumber { get; protected set; }
 
-    // A commit is one item of the stream: nothing is numbered within it.
+    // A commit is a single stream item, so there is no index within it.
     public override int EventIndex
     {
         get => 0;

@@ -1,13 +1,13 @@
 namespace Granary.Streams;
 
-/// <summary>Whether anybody on this silo watches yet: until then its stream for watches stands still, and costs nothing.</summary>
+/// <summary>Tracks whether this silo has had a watcher yet. Until it has, its watch stream stays idle.</summary>
 public sealed class WatchDemand
 {
     private readonly TaskCompletionSource _begun = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
-    /// <summary>Completes when somebody does.</summary>
+    /// <summary>Completes when the first watch starts.</summary>
     internal Task Begun => _begun.Task;
 
-    /// <summary>Somebody does.</summary>
+    /// <summary>Signals that a watch has started.</summary>
     public void Begin() => _begun.TrySetResult();
 }

@@ -3,7 +3,7 @@ namespace Granary.Samples.Tests;
 [Trait(Tier.Name, Tier.Full)]
 public sealed class LeaderElectionTests : SampleTest
 {
-    private const string Leading = "leads, fenced by revision ";
+    private const string Leading = "is the leader, with fencing revision ";
 
     [Theory]
     [InlineData(Product.Etcd)]

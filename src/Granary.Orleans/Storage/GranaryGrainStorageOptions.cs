@@ -2,11 +2,12 @@ using Orleans.Storage;
 
 namespace Granary.Orleans;
 
-/// <summary>How grains keep their state in the store.</summary>
+/// <summary>Options for the grain storage provider.</summary>
 public sealed class GranaryGrainStorageOptions : IStorageProviderSerializerOptions
 {
     /// <summary>
-    /// How many bytes of a state one request takes. A larger state is kept in pieces, up to 32 of them. The servers' <c>--max-request-bytes</c> is above it.
+    /// The maximum number of bytes of state per request. A larger state is split into at most 32 chunks. This value must be below the
+    /// servers' <c>--max-request-bytes</c>. The default is 1 MiB.
     /// </summary>
     public int PieceBytes { get; set; } = 1 << 20;
 

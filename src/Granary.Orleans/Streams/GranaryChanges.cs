@@ -3,12 +3,12 @@ using Orleans;
 
 namespace Granary.Orleans;
 
-/// <summary>What a grain is told of the keys that name it.</summary>
-/// <param name="Revision">The grain was told all that has changed until this revision, and with it.</param>
-/// <param name="Events">The changes in the order of their revisions.</param>
+/// <summary>A batch of changes to the keys that map to one grain.</summary>
+/// <param name="Revision">The grain has received all of its changes up to and including this revision.</param>
+/// <param name="Events">The changes, in revision order.</param>
 /// <param name="MayHaveMissed">
-/// Whether changes before were compacted before they could be told. The events are then the pairs as they are, as if each were put now, in one call or in several;
-/// what was deleted meanwhile is not told.
+/// Whether earlier changes were compacted before they could be delivered. The events are then the current key-values, presented as puts in
+/// one or more calls. Deletions that were missed are not reported.
 /// </param>
 [GenerateSerializer, Immutable, Alias("Granary.Orleans.GranaryChanges")]
 public sealed record GranaryChanges(

@@ -5,7 +5,7 @@ using Orleans;
 
 namespace Granary.Orleans;
 
-/// <summary>What changes below a prefix of the store, as a stream for one grain.</summary>
+/// <summary>A stream of the changes under a key prefix, for one grain activation.</summary>
 public sealed class GranaryStream
 {
     private readonly IGrainBase _grain;
@@ -14,19 +14,21 @@ public sealed class GranaryStream
     internal GranaryStream(IGrainBase grain, KeyRange keys) => (_grain, _keys) = (grain, keys);
 
     /// <summary>
-    /// Tells the grain of every change below the prefix, from a revision on: each once, in order, and all changes of a revision together. It lasts as long as the
-    /// activation, over lost servers and connections. The grain subscribes in <c>OnActivateAsync</c>; nothing but a call activates it.
+    /// Delivers every change under the prefix to the grain, starting at a revision: exactly once, in order, and with all changes of a
+    /// revision together. The subscription lasts as long as the activation and survives lost connections and server failures. Subscribe in
+    /// <c>OnActivateAsync</c>; a change does not activate the grain.
     /// </summary>
     /// <param name="onNext">
-    /// Told between the grain's calls, never within one, unless the grain is reentrant. As long as it throws it is told the same again, with growing pauses of ten
-    /// seconds at most. What it is told keeps the activation alive.
+    /// Called with each update, between the grain's calls unless the grain is reentrant. If it throws, the same update is retried with a
+    /// backoff of up to ten seconds. Updates keep the activation alive.
     /// </param>
-    /// <param name="fromRevision">The first revision of interest: the one behind that of a read.</param>
+    /// <param name="fromRevision">The first revision to deliver, usually the revision of a preceding read plus one.</param>
     /// <param name="onEnd">
-    /// Told when the stream has ended: by <see cref="CompactedException"/> when what is next is compacted, or by another <see cref="GranaryException"/>, such as that
-    /// the keys may not be read. Null: the grain is deactivated, and begins anew when it is next called.
+    /// Called when the stream ends: with <see cref="CompactedException"/> if the next revision has been compacted, or with another
+    /// <see cref="GranaryException"/>, for example if the user may not read the keys. If null, the grain is deactivated, so that its next
+    /// call activates it again.
     /// </param>
-    /// <returns>Ends the subscription when it is disposed of.</returns>
+    /// <returns>An object that ends the subscription when it is disposed of.</returns>
     /// <exception cref="ArgumentOutOfRangeException">The revision is not positive.</exception>
     public IDisposable Subscribe(Func<WatchUpdate, Task> onNext, long fromRevision, Func<Exception, Task>? onEnd = null)
     {

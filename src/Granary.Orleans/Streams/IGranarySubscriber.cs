@@ -2,14 +2,14 @@ using Orleans;
 
 namespace Granary.Orleans;
 
-/// <summary>A grain that is told of the changes of the keys that name it; see <see cref="ImplicitGranarySubscriptionAttribute"/>.</summary>
+/// <summary>A grain that receives the changes of the keys that map to it. See <see cref="ImplicitGranarySubscriptionAttribute"/>.</summary>
 [Alias("Granary.Orleans.IGranarySubscriber")]
 public interface IGranarySubscriber : IGrainWithStringKey
 {
     /// <summary>
-    /// Tells of changes, in their order. It may tell the same again, after a fault of a silo or a server: a grain that must not do things twice notes the revision
-    /// that it has seen. As long as it throws, or takes longer than ten minutes, it is told the same again, with growing pauses of ten seconds at most, and others
-    /// below the prefix wait.
+    /// Receives changes in revision order. Delivery is at least once: after a silo or server failure changes may be repeated, so a handler
+    /// that is not idempotent should store the last revision it processed. If the method throws or takes longer than ten minutes, the call
+    /// is retried with a backoff of up to ten seconds, and the other grains of the subscription wait.
     /// </summary>
     [Alias("OnChanges"), ResponseTimeout("00:10:00")]
     Task OnChangesAsync(GranaryChanges changes);

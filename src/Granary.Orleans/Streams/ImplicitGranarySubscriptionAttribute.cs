@@ -1,14 +1,28 @@
 namespace Granary.Orleans;
 
-/// <summary>
-/// The class of grains that is told of what changes below a prefix of the store, whether a grain is active or not. A key names its grain by what stands between
-/// the prefix and the next <c>/</c>, or the key's end: with the prefix <c>jobs/</c> the keys <c>jobs/17</c> and <c>jobs/17/state</c> are grain <c>17</c>'s. The
-/// class implements <see cref="IGranarySubscriber"/>, and its silos call <c>AddGranaryImplicitSubscriptions</c>.
-/// </summary>
-/// <param name="prefix">What the keys begin with.</param>
+/// <summary>Subscribes a grain class to the changes under a key prefix. A change activates its grain if necessary.</summary>
+/// <param name="prefix">The key prefix.</param>
+/// <remarks>
+/// The grain key is the part of the key between the prefix and the next <c>/</c>, or the end of the key. With the prefix <c>jobs/</c>, both
+/// <c>jobs/17</c> and <c>jobs/17/state</c> map to the grain <c>17</c>. The class must implement <see cref="IGranarySubscriber"/>, and its
+/// silos must call <c>AddGranaryImplicitSubscriptions</c>.
+/// </remarks>
+/// <example>
+/// <code>
+/// [ImplicitGranarySubscription("jobs/")]
+/// public sealed class JobGrain : Grain, IGranarySubscriber
+/// {
+///     public Task OnChangesAsync(GranaryChanges changes)
+///     {
+///         Console.WriteLine($"Job {this.GetPrimaryKeyString()} has {changes.Events.Count} changes");
+///         return Task.CompletedTask;
+///     }
+/// }
+/// </code>
+/// </example>
 [AttributeUsage(AttributeTargets.Class, AllowMultiple = true, Inherited = false)]
 public sealed class ImplicitGranarySubscriptionAttribute(string prefix) : Attribute
 {
-    /// <summary>What the keys begin with.</summary>
+    /// <summary>The key prefix.</summary>
     public string Prefix => prefix;
 }

@@ -5,12 +5,12 @@ using Microsoft.Extensions.Options;
 
 namespace Granary.Server;
 
-/// <summary>The client in a server's own process.</summary>
+/// <summary>Registers a client that runs inside the server's process.</summary>
 public static class InClusterClientExtensions
 {
     /// <summary>
-    /// Has the services of a <see cref="GranaryHost"/> give an <see cref="IGranaryClient"/> that calls the grains of the store: no connection, no bytes on a wire.
-    /// All else is as with one by gRPC: checks, errors, permissions, the audit log.
+    /// Registers an <see cref="IGranaryClient"/> in a <see cref="GranaryHost"/> that calls the store in process, without a connection.
+    /// Validation, errors, permissions and the audit log are the same as for a gRPC client.
     /// </summary>
     public static ISiloBuilder AddGranaryClient(this ISiloBuilder silo, Action<InClusterClientOptions>? configure = null)
     {

@@ -1,18 +1,20 @@
 namespace Granary.Server;
 
-/// <summary>How grains and services of this process call the store.</summary>
+/// <summary>Options for the in-cluster client.</summary>
 public sealed class InClusterClientOptions
 {
-    // What timers take.
+    // The longest delay that timers accept.
     private static readonly TimeSpan LongestTimeout = TimeSpan.FromMilliseconds(int.MaxValue);
 
-    /// <summary>Whose permissions hold for the calls where authentication is on. Null: the calls are the server's own, which may do anything.</summary>
+    /// <summary>
+    /// The user whose permissions apply when authentication is enabled. If null, calls run as the server itself and are unrestricted.
+    /// </summary>
     public string? UserName { get; set; }
 
-    /// <summary>How long a call is tried.</summary>
+    /// <summary>The timeout of a call, including retries. The default is 10 seconds.</summary>
     public TimeSpan CallTimeout { get; set; } = TimeSpan.FromSeconds(10);
 
-    /// <exception cref="ArgumentException">Something is wrong; the message names it.</exception>
+    /// <exception cref="ArgumentException">An option is invalid. The message names it.</exception>
     internal void Validate()
     {
         if (CallTimeout <= TimeSpan.Zero || CallTimeout > LongestTimeout)
