@@ -6,16 +6,30 @@ using Granary.Storage.Replicas;
 
 namespace Granary.Grains.KeyRanges;
 
-/// <summary>
-/// A deletion of many keys that is decided beside its range's batches, on one state, and written if no batch since has changed what it
-/// rests on. For the keys of a lease the log sees to that; for a range of keys it is noted here.
-/// </summary>
+/// <summary>A deletion of many keys that is evaluated on a snapshot, concurrently with the batches of its range.</summary>
+/// <remarks>
+/// <para>
+/// Finding the keys of a large deletion can take long, and would block every other write of the range if it ran in a batch. So it is
+/// evaluated optimistically on a separate thread, and committed between two batches. To clients it is still one atomic commit at one
+/// revision.
+/// </para>
+/// <para>
+/// The invariant is that the keys to delete have not changed between the snapshot and the commit. For a key range, the grain reports every
+/// write committed in the meantime to <c>Note</c>, which marks the deletion as outdated if the write may overlap it. This check is
+/// conservative: another bulk deletion, or history that is compacted or too long to scan, counts as an overlap. For a lease revocation, the
+/// sequencer detects changes to the lease's keys instead.
+/// </para>
+/// <para>
+/// An outdated or conflicting deletion is evaluated again. After <see cref="MaxAttempts"/> attempts it runs in a batch of its own and
+/// blocks the range, so concurrent writes cannot starve it. <c>DeferredDeletion</c> explains how the replica then applies it.
+/// </para>
+/// </remarks>
 internal sealed class LargeDeletion : IDisposable
 {
-    /// <summary>So often it is decided beside the batches; if they write to its keys each time, they have to wait for it.</summary>
+    /// <summary>The number of optimistic attempts, after which the deletion blocks the range's batches.</summary>
     public const int MaxAttempts = 3;
 
-    // Changes since that are looked through while the range waits; after more it is decided anew.
+    // The most changes to scan while the range waits. If there are more, the deletion is re-evaluated.
     private const int MaxLooked = 20_000;
 
     private readonly KeyRange? _keys;
@@ -34,14 +48,16 @@ internal sealed class LargeDeletion : IDisposable
 
     public BatchEvaluation Evaluation { get; }
 
-    /// <summary>Decides it, on a thread of its own: it takes long, and those of the pool are for what is short.</summary>
+    /// <summary>Evaluates the deletion on a dedicated thread, because it would occupy a thread-pool thread for too long.</summary>
     public Task Decide() => Task.Factory.StartNew(
         () => Write.TryDecide(Evaluation), CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default);
 
-    /// <summary>Whether what it rests on may have changed.</summary>
+    /// <summary>Whether its keys may have changed since its snapshot.</summary>
     public bool IsOutdated { get; private set; }
 
-    /// <summary>Notes what a batch has changed that was written since. What it deleted as a whole may be anything.</summary>
+    /// <summary>
+    /// Checks a batch committed since the snapshot for an overlap. A bulk deletion lists no keys, so it always counts as one.
+    /// </summary>
     public void Note(BatchEvaluation written)
     {
         if (_keys is { } keys && !IsOutdated)
@@ -50,7 +66,7 @@ internal sealed class LargeDeletion : IDisposable
         }
     }
 
-    /// <summary>Notes what has been written since, whoever wrote it.</summary>
+    /// <summary>Checks all changes since the snapshot for an overlap, including cross-range writes.</summary>
     public void Note(ReplicaView now)
     {
         if (_keys is { } keys && !IsOutdated)

@@ -6,40 +6,40 @@ using Granary.Storage.Replicas;
 namespace Granary.Grains.KeyRanges;
 
 /// <summary>
-/// The large deletions of one range: those that wait, those that are being decided beside its batches, and those that are decided and wait for
-/// their turn. Used by the range's grain alone, on its scheduler.
+/// The large deletions of one range: queued, being evaluated in the background, or evaluated and waiting to be committed. Only the range's
+/// grain uses it, on its scheduler.
 /// </summary>
-/// <param name="replica">What they are decided on.</param>
-/// <param name="listedDeletions">Deletions that are listed one by one; more are one change.</param>
-/// <param name="whenDecided">Told when one waits for its turn.</param>
+/// <param name="replica">The replica on which deletions are evaluated.</param>
+/// <param name="listedDeletions">The most keys that a deletion lists individually. A larger one becomes a single bulk change.</param>
+/// <param name="whenDecided">Called when a deletion is ready to be committed.</param>
 internal sealed class LargeDeletionQueue(Replica replica, int listedDeletions, Action whenDecided)
 {
-    // Each takes a core.
+    // Each evaluation occupies a CPU.
     private const int MaxDeciding = 2;
 
-    // So many may wait to be decided; one more is turned away.
+    // The maximum queue length. Further deletions are rejected.
     private const int MaxUndecided = 64;
 
     private readonly Queue<PendingWrite> _undecided = new();
     private readonly List<LargeDeletion> _deciding = [];
     private readonly Queue<LargeDeletion> _decided = new();
 
-    // Until the replica has room for another one.
+    // Completes when the replica can accept another large deletion.
     private Task _room = Task.CompletedTask;
 
-    // From now on nothing begins to wait any more.
+    // Once set, new deletions are rejected.
     private bool _isStopping;
 
-    /// <summary>Whether one waits for its turn.</summary>
+    /// <summary>Whether a deletion is ready to be committed.</summary>
     public bool HasDecided => _decided.Count > 0;
 
-    /// <summary>All decisions that have begun.</summary>
+    /// <summary>Completes when all evaluations that have started are finished.</summary>
     public Task Decisions { get; private set; } = Task.CompletedTask;
 
-    /// <summary>The next one whose turn it is.</summary>
+    /// <summary>Takes the next deletion that is ready to be committed.</summary>
     public bool TryTake([NotNullWhen(true)] out LargeDeletion? large) => _decided.TryDequeue(out large);
 
-    /// <summary>Has one wait to be decided, or fails it.</summary>
+    /// <summary>Queues a deletion for evaluation, or fails it if the queue is full or stopping.</summary>
     public void Add(PendingWrite write)
     {
         if (_isStopping)
@@ -56,7 +56,7 @@ internal sealed class LargeDeletionQueue(Replica replica, int listedDeletions, A
         }
     }
 
-    /// <summary>Begins to decide those that wait, as far as there is room.</summary>
+    /// <summary>Starts evaluating queued deletions, up to the concurrency limit.</summary>
     public void Decide()
     {
         if (_undecided.Count == 0 || !_room.IsCompleted)
@@ -79,7 +79,7 @@ internal sealed class LargeDeletionQueue(Replica replica, int listedDeletions, A
         }
     }
 
-    /// <summary>Notes what a batch has written.</summary>
+    /// <summary>Checks the deletions in progress against a committed batch.</summary>
     public void Note(BatchEvaluation written)
     {
         if (_deciding.Count + _decided.Count > 0)
@@ -91,7 +91,7 @@ internal sealed class LargeDeletionQueue(Replica replica, int listedDeletions, A
         }
     }
 
-    /// <summary>Notes what others may have written: it is known from the replica alone.</summary>
+    /// <summary>Checks the deletions in progress against the replica's history, for writes that did not pass through this grain.</summary>
     public void NoteAll()
     {
         if (_deciding.Count + _decided.Count > 0)
@@ -104,7 +104,7 @@ internal sealed class LargeDeletionQueue(Replica replica, int listedDeletions, A
         }
     }
 
-    /// <summary>Fails those that wait; what is being decided goes to its end.</summary>
+    /// <summary>Fails the queued deletions. Evaluations in progress run to completion.</summary>
     public void Stop()
     {
         _isStopping = true;
@@ -123,7 +123,7 @@ internal sealed class LargeDeletionQueue(Replica replica, int listedDeletions, A
 
     private async Task Decide(LargeDeletion large)
     {
-        // Never at once: it is begun from within the pump, which may not be begun anew from there.
+        // Always yields: this is called from the grain's pump, which must not be re-entered.
         await large.Decide().ConfigureAwait(ConfigureAwaitOptions.ForceYielding | ConfigureAwaitOptions.ContinueOnCapturedContext);
         _deciding.Remove(large);
         _decided.Enqueue(large);

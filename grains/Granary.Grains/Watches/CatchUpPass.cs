@@ -5,21 +5,21 @@ using Granary.Storage.Replicas;
 namespace Granary.Grains.Watches;
 
 /// <summary>
-/// One bounded step over history for some of those who are behind: reads what changed from one revision on, once for all of them,
-/// beside the hub's turns. What it has read, the hub hands out.
+/// One bounded scan of history, shared by several lagging watchers. It runs concurrently with the hub, which afterwards delivers the events
+/// that it has read.
 /// </summary>
-/// <param name="maxChanges">How many changes it looks at before it ends, at the end of a revision.</param>
+/// <param name="maxChanges">The number of changes after which the pass ends at the next revision boundary.</param>
 internal sealed class CatchUpPass(int maxChanges)
 {
     private const int MaxWatchers = 512;
 
-    // Where a pass ends besides: after so many bytes read for watchers, so many revisions for one of them.
+    // A pass also ends after this many bytes of events, or this many revisions for one watcher.
     private const int MaxBytes = 1 << 20;
     private const int MaxRevisionsOfResponse = 1000;
 
     private readonly List<Part> _parts = [];
 
-    // Of all its watchers. The hub goes on while the pass reads, and may have dropped the first of them by then.
+    // The same for all watchers of the pass. Copied, because the hub may drop the first watcher while the pass runs.
     private bool _isOwed;
 
     public IReadOnlyList<Part> Parts => _parts;
@@ -33,7 +33,7 @@ internal sealed class CatchUpPass(int maxChanges)
 
     private Watcher First => _parts[0].Watcher;
 
-    /// <summary>Adds a watcher whose place the pass comes by; false if it does not.</summary>
+    /// <summary>Adds a watcher if this pass covers its position. Returns false otherwise.</summary>
     public bool TryAdd(Watcher watcher)
     {
         if (!IsEmpty && (watcher.Place.IsBefore(First.Place) || watcher.Next > First.Next + maxChanges || watcher.IsOwed != _isOwed))
@@ -46,15 +46,15 @@ internal sealed class CatchUpPass(int maxChanges)
         return true;
     }
 
-    /// <summary>Reads. Touches nothing of the hub's but what never changes.</summary>
-    /// <param name="replica">The history.</param>
-    /// <param name="hold">What of it is kept, though compacted, for those who are owed it.</param>
+    /// <summary>Scans history. It reads no mutable state of the hub.</summary>
+    /// <param name="replica">The replica whose history is read.</param>
+    /// <param name="hold">Tracks the compacted history that is still pinned for pending catch-ups.</param>
     public void Run(Replica replica, HistoryHold hold)
     {
         using var view = replica.View();
         CompactedRevision = view.CompactedRevision;
 
-        // Asked behind the view: what is kept by now, the view has.
+        // Checked after opening the view: history that is still kept now is in the view.
         var next = _parts[0].Place.Revision;
         var readable = _isOwed && hold.IsKept(next) ? Math.Min(next - 1, view.CompactedRevision) : view.CompactedRevision;
         var index = new KeyRangeIndex<List<Part>>();
@@ -80,7 +80,7 @@ internal sealed class CatchUpPass(int maxChanges)
         var matches = new List<List<Part>>();
         var (looked, bytes) = (0, 0);
 
-        // Of the revision at which the pass is.
+        // The counters at the start of the current revision, and whether the pass was cut within it.
         var (lookedBefore, bytesBefore, isCut) = (0, 0, false);
         var isFull = false;
         foreach (var change in readable < view.CompactedRevision ? view.Events(place, view.Revision) : view.WatchedEvents(place, view.Revision))
@@ -147,7 +147,7 @@ internal sealed class CatchUpPass(int maxChanges)
         Complete(new EventPlace(view.Revision + 1), view.Revision);
     }
 
-    /// <summary>Everything before a place was read. Whoever resumes from a header must not skip what is still to come.</summary>
+    /// <summary>Completes all parts at a position. A client that resumes from a response's header must not skip unsent events.</summary>
     private void Complete(EventPlace place, long? revision = null)
     {
         foreach (var part in _parts)
@@ -156,7 +156,7 @@ internal sealed class CatchUpPass(int maxChanges)
         }
     }
 
-    /// <summary>Ends the pass in the middle of a large revision for those who can go on there; true when all can.</summary>
+    /// <summary>Ends the pass within a large revision for the watchers that can resume there. Returns true if all of them can.</summary>
     private bool Cut(EventPlace place)
     {
         var all = true;
@@ -180,12 +180,14 @@ internal sealed class CatchUpPass(int maxChanges)
 
         public Watcher Watcher => watcher;
 
-        /// <summary>The first event that the watcher has not been told of; when complete, with its response counted.</summary>
+        /// <summary>
+        /// The first event not yet delivered to the watcher. Once the part is complete, its response counts as delivered.
+        /// </summary>
         public EventPlace Place { get; private set; } = watcher.Place;
 
         public bool IsCompacted { get; set; }
 
-        /// <summary>Whether nothing is added any more.</summary>
+        /// <summary>Whether the part accepts no more events.</summary>
         public bool IsComplete { get; private set; }
 
         public WatchResponse? Response { get; private set; }
@@ -209,11 +211,13 @@ internal sealed class CatchUpPass(int maxChanges)
             return _revisions;
         }
 
-        /// <summary>Whether the part can end in the middle of a revision: whoever takes no fragments gets what it has of one in one response.</summary>
+        /// <summary>
+        /// Whether the part can end within a revision. A watcher that does not accept fragments gets each revision in one response.
+        /// </summary>
         public bool CanEndAt(EventPlace place) => watcher.MayFragment || LastRevision != place.Revision;
 
-        /// <param name="place">What was read up to.</param>
-        /// <param name="revision">The store's revision, if it was all read.</param>
+        /// <param name="place">The position up to which history was read.</param>
+        /// <param name="revision">The store's revision, if the pass reached it.</param>
         public void Complete(EventPlace place, long? revision)
         {
             if (IsCompacted || IsComplete)
@@ -224,7 +228,7 @@ internal sealed class CatchUpPass(int maxChanges)
             IsComplete = true;
             if (watcher.IsInFragments && place.Revision > watcher.Next)
             {
-                // The last fragment, though there may be nothing in it.
+                // The last fragment must be sent even if it is empty.
                 Response ??= new WatchResponse { WatchId = watcher.Id };
                 LastRevision = Math.Max(LastRevision, watcher.Next);
             }

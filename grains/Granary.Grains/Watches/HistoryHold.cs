@@ -1,12 +1,12 @@
 namespace Granary.Grains.Watches;
 
 /// <summary>
-/// Keeps compacted history in the store for watchers that are owed it: those that are behind only since a commit was too large to be delivered, or
-/// was not delivered. It is kept for as long as they get on.
+/// Delays the physical removal of compacted history for watchers that lag through no fault of their client, for example because a commit
+/// was too large to deliver. The history stays pinned for as long as they make progress.
 /// </summary>
 public sealed class HistoryHold(TimeProvider time)
 {
-    // So long nobody may get on, since clients do not read, until history is removed all the same.
+    // After this long without progress, because clients are not reading, the history is removed anyway.
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(10);
 
     private readonly Lock _gate = new();
@@ -14,27 +14,27 @@ public sealed class HistoryHold(TimeProvider time)
     private long? _position;
     private long _steps;
 
-    // Since when a compaction has waited, with nobody getting on, for what is to be delivered, and for what is owed; 0 while none does.
+    // Since when a compaction has waited without progress for live delivery, and for catch-ups; 0 while it is not waiting.
     private long _undeliveredSince;
     private long _owedSince;
     private long _removed = -1;
 
-    /// <summary>Notes how far it is.</summary>
-    /// <param name="position">The last revision that was delivered; null when there is no hub.</param>
-    /// <param name="owed">The first revision that somebody is owed; null when nobody is owed any.</param>
-    /// <param name="steps">Grows whenever somebody has got a part of what is owed, or is owed something anew.</param>
+    /// <summary>Records the hub's progress.</summary>
+    /// <param name="position">The last revision delivered, or null if there is no hub.</param>
+    /// <param name="owed">The oldest revision that a pending catch-up pins, or null if there is none.</param>
+    /// <param name="steps">Increases whenever a watcher that pins history makes progress, or a watcher starts to pin it.</param>
     public void Note(long? position, long? owed, long steps)
     {
         lock (_gate)
         {
-            // Each for itself: commits are delivered all the time, also while those who are owed something read nothing.
+            // Separate timers, because live delivery continues even while the watchers that pin history read nothing.
             _undeliveredSince = _position == position ? _undeliveredSince : 0;
             _owedSince = _owed == owed && _steps == steps ? _owedSince : 0;
             (_position, _owed, _steps) = (position, owed, steps);
         }
     }
 
-    /// <summary>Whether neither events of a revision or a later one have been removed nor the pairs that they superseded.</summary>
+    /// <summary>Whether the events from a revision on, and the versions that they superseded, are all still in the store.</summary>
     public bool IsKept(long revision)
     {
         lock (_gate)
@@ -44,7 +44,8 @@ public sealed class HistoryHold(TimeProvider time)
     }
 
     /// <summary>
-    /// Whether what a compaction to a revision removes may be removed now; then it counts as removed. What was not delivered yet may turn out to be owed.
+    /// Returns whether the history up to a compaction's revision may be removed now, and if so marks it as removed. Undelivered revisions
+    /// also block it, because a watcher may yet need to read them from history.
     /// </summary>
     public bool TryRemove(long revision)
     {

@@ -8,9 +8,33 @@ using Granary.Streams;
 namespace Granary.Grains.Watches;
 
 /// <summary>
-/// Decides who gets which event: goes through each commit that the stream delivers, finds its watchers, offers it to their outlets.
-/// A watcher that is behind is caught up by passes over history and joins the live group at an exact revision. One caller at a time.
+/// Dispatches the events of each commit to the matching watchers, and catches up lagging watchers from history. Not thread-safe.
 /// </summary>
+/// <remarks>
+/// <para>
+/// Each watcher receives its events in order, without gaps or duplicates. This rests on one invariant: a watcher records the position of
+/// its next event, nothing before that position is sent again, and the position advances only past events that its send buffer has accepted
+/// or that it does not watch. A watcher is in one of three states:
+/// </para>
+/// <list type="bullet">
+/// <item>Synced: it is in the live group, and receives each commit as the stream delivers it.</item>
+/// <item>Unsynced: it reads history in bounded catch-up passes, which run concurrently with live delivery.</item>
+/// <item>
+/// Stalled: its send buffer has no capacity for it. Events are dropped instead of queued, so a slow client costs bounded memory and delays
+/// no other stream. It becomes unsynced when the buffer has capacity again.
+/// </item>
+/// </list>
+/// <para>
+/// A watcher joins the live group only at a revision boundary, and only when its next revision is greater than <see cref="Position"/>. It
+/// has then seen everything that the group has. If a pass took it further than the hub, live delivery skips the revisions that it already
+/// has. The commit stream itself is unreliable: a repeated commit is ignored, and a gap sends the synced watchers to history.
+/// </para>
+/// <para>
+/// A watcher whose next revision has been compacted is canceled. The exception is a watcher that lags through no fault of its client: the
+/// stream had a gap, a commit was too large to carry its events, or another watcher's fragments blocked the send buffer. The code calls
+/// such a watcher "owed". <c>HistoryHold</c> pins its history for as long as such watchers make progress.
+/// </para>
+/// </remarks>
 internal sealed class WatchHub
 {
 
@@ -20,12 +44,12 @@ internal sealed class WatchHub
 
     private readonly LiveGroup _live;
 
-    // Watchers that are behind and have room, in the order in which they take part in passes.
+    // The unsynced watchers, in the order in which they join catch-up passes.
     private readonly Queue<Watcher> _behind = new();
 
     private readonly ProgressReports _progress;
 
-    // Those behind since a commit was too large to be delivered, or was not delivered.
+    // The watchers whose pending catch-up pins history.
     private readonly HashSet<Watcher> _owed = [];
 
     private readonly int _changesPerPass;
@@ -33,7 +57,7 @@ internal sealed class WatchHub
 
     /// <param name="position">The last revision that counts as delivered.</param>
     /// <param name="metrics">The server's watch metrics.</param>
-    /// <param name="changesPerPass">How many changes one pass over history looks at.</param>
+    /// <param name="changesPerPass">The number of changes that one catch-up pass scans.</param>
     public WatchHub(long position, WatchMetrics metrics, int changesPerPass = 8192)
     {
         Position = position;
@@ -43,10 +67,10 @@ internal sealed class WatchHub
         _progress = new ProgressReports(_streams);
     }
 
-    /// <summary>The last revision that was delivered to all who are in the live group.</summary>
+    /// <summary>The last revision delivered to the live group.</summary>
     public long Position { get; private set; }
 
-    /// <summary>Creates a watcher. It starts behind <paramref name="storeRevision"/> unless the request names a revision.</summary>
+    /// <summary>Creates a watcher. It starts after <paramref name="storeRevision"/> unless the request specifies a revision.</summary>
     public void Create(long number, WatchOutlet outlet, WatchCreateRequest request, long storeRevision)
     {
         var stream = Stream(number, outlet);
@@ -70,13 +94,13 @@ internal sealed class WatchHub
         JoinOrWait(watcher);
     }
 
-    /// <summary>The keys that a watcher is to be told of.</summary>
+    /// <summary>Returns the key range that a request watches.</summary>
     public static KeyRange KeysOf(WatchCreateRequest request) => new(request.Key.IsEmpty ? EmptyKeyMeans : request.Key, request.RangeEnd);
 
     /// <summary>Replies that a watcher was not created, and why.</summary>
     public void Refuse(long number, WatchOutlet outlet, string reason, long storeRevision) => Refuse(Stream(number, outlet), reason, storeRevision);
 
-    /// <summary>Cancels a watcher at the client's wish; without a reply if there is none.</summary>
+    /// <summary>Cancels a watcher at the client's request. There is no response if the watcher does not exist.</summary>
     public void Cancel(long number, long id, long storeRevision)
     {
         if (_streams.TryGetValue(number, out var stream) && stream.Watchers.TryGetValue(id, out var watcher))
@@ -97,13 +121,15 @@ internal sealed class WatchHub
         }
     }
 
-    /// <summary>Tells the progress of a whole stream, once the live group has got to <paramref name="storeRevision"/>.</summary>
+    /// <summary>Reports the progress of a whole stream, once the live group has reached <paramref name="storeRevision"/>.</summary>
     public void RequestProgress(long number, long storeRevision) => _progress.Tell(number, storeRevision, ofStream: true, Position);
 
-    /// <summary>Tells the progress of the stream's watchers that want it and were quiet, once the live group has got to <paramref name="storeRevision"/>.</summary>
+    /// <summary>
+    /// Reports progress to the stream's idle watchers that requested it, once the live group has reached <paramref name="storeRevision"/>.
+    /// </summary>
     public void NotifyProgress(long number, long storeRevision) => _progress.Tell(number, storeRevision, ofStream: false, Position);
 
-    /// <summary>The stream's outlet has room again: those that waited for it take part in passes again.</summary>
+    /// <summary>Resumes the catch-up of a stream's stalled watchers, because its send buffer has capacity again.</summary>
     public void Resume(long number)
     {
         if (_streams.TryGetValue(number, out var stream))
@@ -112,7 +138,7 @@ internal sealed class WatchHub
         }
     }
 
-    /// <summary>Gives a commit to all who watch its keys. What was delivered before is passed over, what is missing is read from history.</summary>
+    /// <summary>Delivers a commit to the watchers of its keys. A duplicate is ignored; missing revisions are read from history.</summary>
     public void Deliver(Commit commit)
     {
         if (commit.Revision <= Position)
@@ -139,7 +165,7 @@ internal sealed class WatchHub
         _progress.TellDue(Position);
     }
 
-    /// <summary>The stream delivers nothing although there is something: all who watch are caught up from history instead.</summary>
+    /// <summary>Catches up all watchers from history, because the commit stream has stalled.</summary>
     public void GoOnWithoutStream(long storeRevision)
     {
         _metrics.Gaps.Add(storeRevision - Position);
@@ -148,12 +174,12 @@ internal sealed class WatchHub
         _progress.TellDue(Position);
     }
 
-    /// <summary>The next pass over history, or null when nobody is behind who has room.</summary>
+    /// <summary>Returns the next catch-up pass, or null if no lagging watcher has capacity in its send buffer.</summary>
     public CatchUpPass? NextPass()
     {
         var pass = new CatchUpPass(_changesPerPass);
 
-        // Whoever is too far ahead of the first one, or behind it, takes part in a later pass.
+        // A watcher that is before the first one, or too far after it, waits for a later pass.
         for (var looked = _behind.Count; looked > 0 && !pass.IsFull; looked--)
         {
             var watcher = _behind.Dequeue();
@@ -175,7 +201,7 @@ internal sealed class WatchHub
         return pass.IsEmpty ? null : pass;
     }
 
-    /// <summary>Hands out what a pass has read, and lets those who have caught up join the live group.</summary>
+    /// <summary>Delivers the events that a pass has read, and moves the watchers that have caught up to the live group.</summary>
     public void Complete(CatchUpPass pass)
     {
         foreach (var part in pass.Parts)
@@ -204,7 +230,7 @@ internal sealed class WatchHub
                 _metrics.Events.Add(response.Events.Count);
                 if (watcher.IsInFragments && !response.Fragment)
                 {
-                    // The others of the stream had to wait for its last fragment.
+                    // The stream's other watchers had to wait for this last fragment.
                     Resume(watcher.Stream);
                 }
 
@@ -217,7 +243,7 @@ internal sealed class WatchHub
         }
     }
 
-    /// <summary>A pass could not read: its watchers wait for the next one.</summary>
+    /// <summary>Requeues the watchers of a pass that failed.</summary>
     public void Abandon(CatchUpPass pass)
     {
         foreach (var part in pass.Parts)
@@ -226,13 +252,13 @@ internal sealed class WatchHub
         }
     }
 
-    /// <summary>How many are owed what they have not been told of.</summary>
+    /// <summary>The number of watchers whose pending catch-up pins history.</summary>
     public int OwedCount => _owed.Count;
 
-    /// <summary>Grows whenever somebody has got a part of what is owed, or is owed something anew.</summary>
+    /// <summary>Increases whenever a watcher that pins history makes progress, or a watcher starts to pin it.</summary>
     public long OwedSteps { get; private set; }
 
-    /// <summary>The first revision that someone has not been told of to its end who is owed all; null when nobody is.</summary>
+    /// <summary>The oldest revision that a pending catch-up pins, or null if there is none.</summary>
     public long? OwedRevision() => _owed.Count == 0 ? null : _owed.Min(static watcher => watcher.Next);
 
     private WatchStream Stream(long number, WatchOutlet outlet)
@@ -248,7 +274,7 @@ internal sealed class WatchHub
     private static void Refuse(WatchStream stream, string reason, long storeRevision) =>
         stream.Reply(new WatchResponse { WatchId = WatchStream.NoWatcher, Created = true, Canceled = true, CancelReason = reason }, storeRevision);
 
-    /// <summary>Puts a watcher into the live group if that goes on where it is, else into the queue for passes over history.</summary>
+    /// <summary>Adds a watcher to the live group if it has caught up, and otherwise queues it for a catch-up pass.</summary>
     private void JoinOrWait(Watcher watcher)
     {
         if (watcher.Next > Position && watcher.Place.Sub == 0)
@@ -262,7 +288,7 @@ internal sealed class WatchHub
         }
     }
 
-    /// <summary>Changes a watcher's state, and with it the live group and all that is counted by state.</summary>
+    /// <summary>Changes a watcher's state, and updates the live group and the metrics.</summary>
     private void Move(Watcher watcher, WatcherState state)
     {
         if (watcher.State == WatcherState.Synced)
@@ -307,7 +333,7 @@ internal sealed class WatchHub
         }
     }
 
-    /// <summary>A watcher goes, and its client is told of it, if that is still there.</summary>
+    /// <summary>Removes a watcher, and sends the final response if one is given.</summary>
     private void Drop(Watcher watcher, WatchResponse? reply = null, long revision = 0)
     {
         Move(watcher, WatcherState.Gone);
@@ -338,7 +364,7 @@ internal sealed class WatchHub
     {
         if (watcher.Stream.Outlet.IsInFragmentsOfOther(watcher.Id))
         {
-            // Its client may well read.
+            // Another watcher's fragments block the buffer; the client itself may not be slow.
             NoteOwed(watcher, next);
         }
 
@@ -359,7 +385,7 @@ internal sealed class WatchHub
         }
     }
 
-    /// <summary>A commit is too large to be delivered: who watches one of its ranges reads it from history, in pieces.</summary>
+    /// <summary>Sends the watchers of a commit's ranges to history, because the commit is too large to carry its events.</summary>
     private void Owe(long revision, IReadOnlyList<CommitRange> ranges)
     {
         foreach (var watcher in _live.Watching(ranges, revision))
@@ -368,7 +394,7 @@ internal sealed class WatchHub
         }
     }
 
-    /// <summary>A watcher leaves the live group, not for lack of room at its client: so it is owed what comes next.</summary>
+    /// <summary>Moves a watcher out of the live group through no fault of its client, and pins the history that it needs.</summary>
     private void Owe(Watcher watcher, long next)
     {
         NoteOwed(watcher, next);

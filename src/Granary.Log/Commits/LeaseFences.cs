@@ -3,8 +3,8 @@ using Granary.Mvcc.Evaluation;
 namespace Granary.Log.Commits;
 
 /// <summary>
-/// Knows at which index each lease last came, went, or had keys attached or detached, as far back as it matters: a batch that was
-/// evaluated before that on something else must not get a place.
+/// Tracks the log index at which each lease was last granted or revoked, and at which its set of keys last changed. A batch that read one
+/// of these facts at an earlier index conflicts.
 /// </summary>
 internal sealed class LeaseFences
 {
@@ -13,12 +13,12 @@ internal sealed class LeaseFences
     private readonly Dictionary<long, long> _changed = [];
     private readonly Dictionary<long, long> _touched = [];
 
-    // What happened up to here is forgotten: whoever looked before it must look again.
+    // The entries up to this index were discarded to bound memory. A batch that involves leases and was evaluated earlier conflicts.
     private long _forgotten;
 
-    /// <summary>Whether all facts of a batch still hold.</summary>
-    /// <param name="facts">What the batch rests on.</param>
-    /// <param name="evaluatedAt">The applied index of the state on which it was evaluated.</param>
+    /// <summary>Whether the leases that a batch depends on are unchanged.</summary>
+    /// <param name="facts">The batch's read set of leases.</param>
+    /// <param name="evaluatedAt">The applied index of the state on which the batch was evaluated.</param>
     public bool Hold(LeaseFacts facts, long evaluatedAt)
     {
         if (facts.IsEmpty)
@@ -50,7 +50,7 @@ internal sealed class LeaseFences
         return true;
     }
 
-    /// <summary>Notes what a batch that got its place does to leases.</summary>
+    /// <summary>Records the lease changes of a sequenced batch.</summary>
     public void Note(LeaseFacts facts, IReadOnlyList<LeaseChange> changes, long index)
     {
         foreach (var lease in facts.Touched)

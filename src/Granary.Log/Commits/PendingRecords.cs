@@ -4,7 +4,9 @@ using Granary.Storage.Replicas;
 
 namespace Granary.Log.Commits;
 
-/// <summary>What waits for its place in the log, and then for its flush: whoever asked for it is answered by <see cref="Commit"/> or <see cref="Fail"/>.</summary>
+/// <summary>
+/// A record that waits to be sequenced and then flushed. <see cref="Commit"/> or <see cref="Fail"/> completes its caller's task.
+/// </summary>
 internal abstract class PendingRecord
 {
     public LogRecord? Record { get; set; }
@@ -16,7 +18,7 @@ internal abstract class PendingRecord
     public abstract void Fail(Exception exception);
 }
 
-/// <summary>Writes that were decided by a grain.</summary>
+/// <summary>A batch of writes that a grain has evaluated.</summary>
 internal sealed class PendingBatch(CommitBatch batch) : PendingRecord
 {
     public CommitBatch Batch => batch;
@@ -29,8 +31,8 @@ internal sealed class PendingBatch(CommitBatch batch) : PendingRecord
 }
 
 /// <summary>
-/// What changes no key. Whether it is refused, and whether it changes anything, may rest on what is before it in the same group: it is answered behind
-/// the group's flush either way.
+/// A record that changes no key. Its outcome may depend on earlier records of the same group, which are not yet durable, so even a
+/// rejection is reported only after the group's flush.
 /// </summary>
 internal abstract class PendingSystemRecord : PendingRecord
 {
@@ -55,7 +57,7 @@ internal abstract class PendingSystemRecord : PendingRecord
     public override void Fail(Exception exception) => Completion.TrySetException(exception);
 }
 
-/// <summary>A compaction that somebody asked for.</summary>
+/// <summary>A requested compaction.</summary>
 internal sealed class PendingCompaction(long revision, Caller caller) : PendingSystemRecord
 {
     public Caller Caller => caller;
@@ -71,7 +73,7 @@ internal sealed class PendingMemberRecord(LogRecord content, Caller caller) : Pe
     public LogRecord Content => content;
 }
 
-/// <summary>A change of users, roles or authentication, if it comes to one.</summary>
+/// <summary>A request that may change users, roles or whether authentication is enabled.</summary>
 internal sealed class PendingAuthChange(Func<AuthState, AuthChange?> decide) : PendingSystemRecord
 {
     public AuthRecord? Decide(AuthState state)

@@ -7,44 +7,62 @@ using Granary.Storage.Stores;
 
 namespace Granary.Storage.Replicas;
 
-/// <summary>
-/// How far a bulk deletion has got on its way into the store. It is visible as a whole while the store still has the pairs: they leave it
-/// a few at a time, in key order, so that no other commit waits for all of them. A pair that it covers and that is older than its revision
-/// is hidden for as long as the store shows it. All of this is in the store itself as well, for a start after a crash.
-/// </summary>
+/// <summary>The progress of a committed bulk deletion whose keys are still being removed from the store.</summary>
 /// <param name="Revision">The revision of the commit.</param>
 /// <param name="FirstSub">The sub-revision of its first key.</param>
-/// <param name="Deletion">Which keys.</param>
+/// <param name="Deletion">The keys to delete.</param>
+/// <remarks>
+/// <para>
+/// The log record names only a key range or a lease, and the number of keys. Applying it stores this marker. The key-values are then moved
+/// to history in small steps, in key order, so that other commits do not wait for all of them. These invariants keep the deletion atomic
+/// for readers:
+/// </para>
+/// <list type="bullet">
+/// <item>
+/// From its revision on, every view hides each stored key-value that the deletion covers and whose mod revision is older. So the visible
+/// state does not depend on how far the removal has progressed.
+/// </item>
+/// <item>
+/// Sub-revisions follow key order, so the events that are not yet stored can be derived from the remaining keys. A watcher sees the same
+/// events before and after a step.
+/// </item>
+/// <item>
+/// If a covered key is written again before its turn, its old version is moved immediately and recorded in <see cref="Moved"/>, so that its
+/// delete event keeps its position.
+/// </item>
+/// <item>Each step stores its progress in the same atomic batch as its changes, so the removal resumes after a crash.</item>
+/// </list>
+/// </remarks>
 internal sealed record DeferredDeletion(long Revision, int FirstSub, BulkDeletion Deletion)
 {
-    /// <summary>The first key that the store may still have to do with.</summary>
+    /// <summary>The key at which the removal resumes.</summary>
     public ByteString Position { get; init; } = ByteString.Empty;
 
     /// <summary>The sub-revision of the next key.</summary>
     public int NextSub { get; init; } = FirstSub;
 
     /// <summary>
-    /// Keys from <see cref="Position"/> on whose pair has left already, since they were written again, with that pair's mod revision:
-    /// only their event, which has its place among the others, is still to come.
+    /// The keys from <see cref="Position"/> on whose deleted version was moved early because they were written again, with that version's
+    /// mod revision. Only their delete events remain to be stored.
     /// </summary>
     public ImmutableSortedDictionary<ByteString, long> Moved { get; init; } =
         ImmutableSortedDictionary.Create<ByteString, long>(KeyComparer.Instance);
 
-    /// <summary>The sub-revision behind its last key.</summary>
+    /// <summary>The sub-revision after its last key.</summary>
     public int EndSub => FirstSub + Deletion.Count;
 
     private static ReadOnlySpan<byte> Prefix => "bulk deletion"u8;
 
     private static ReadOnlySpan<byte> MovedPrefix => "deleted key"u8;
 
-    /// <summary>Whether a pair that the store shows as the newest of its key was deleted at a revision, or before it.</summary>
+    /// <summary>Whether a key's latest stored version was deleted at or before a revision.</summary>
     public static bool Hide(IReadOnlyList<DeferredDeletion> deferred, ReadOnlySpan<byte> key, long modRevision, long lease, long revision)
     {
         var at = Find(deferred, key, modRevision, lease);
         return at >= 0 && deferred[at].Revision <= revision;
     }
 
-    /// <summary>Which of several, by revision, has deleted a pair that the store shows as the newest of its key; -1 if none has.</summary>
+    /// <summary>Returns the index of the first deletion, in revision order, that covers a key's latest stored version, or -1.</summary>
     public static int Find(IReadOnlyList<DeferredDeletion> deferred, ReadOnlySpan<byte> key, long modRevision, long lease)
     {
         for (var i = 0; i < deferred.Count; i++)
@@ -58,7 +76,7 @@ internal sealed record DeferredDeletion(long Revision, int FirstSub, BulkDeletio
         return -1;
     }
 
-    /// <summary>Those that are in a store, by revision.</summary>
+    /// <summary>Loads the unfinished deletions of a store, in revision order.</summary>
     public static IReadOnlyList<DeferredDeletion> Load(IStoreSnapshot snapshot)
     {
         var loaded = new List<DeferredDeletion>();
@@ -81,12 +99,12 @@ internal sealed record DeferredDeletion(long Revision, int FirstSub, BulkDeletio
         return loaded;
     }
 
-    /// <summary>What the store has not done with: a cursor over the keys in their order.</summary>
-    /// <param name="snapshot">The store in the state that this is a part of.</param>
-    /// <param name="deferred">All that are on their way in that state.</param>
+    /// <summary>Returns a cursor over the keys that remain to be processed, in key order.</summary>
+    /// <param name="snapshot">The snapshot of the store that this progress belongs to.</param>
+    /// <param name="deferred">All unfinished deletions in that snapshot.</param>
     public DeferredCursor Remaining(IStoreSnapshot snapshot, IReadOnlyList<DeferredDeletion> deferred) => new(this, Position, snapshot, deferred);
 
-    /// <summary>The events that the store has not yet, from a place on.</summary>
+    /// <summary>Derives the events that are not yet stored, starting at a position.</summary>
     public IEnumerable<StoredEvent> Events(IStoreSnapshot snapshot, IReadOnlyList<DeferredDeletion> deferred, EventPlace from)
     {
         var isWithin = from.Revision == Revision && from.Sub > NextSub;
@@ -97,7 +115,7 @@ internal sealed record DeferredDeletion(long Revision, int FirstSub, BulkDeletio
         }
     }
 
-    /// <summary>Notes in the store how far it is.</summary>
+    /// <summary>Stores the progress.</summary>
     public void Store(IStoreBatch batch, ByteWriter scratch)
     {
         scratch.Clear();
@@ -107,7 +125,7 @@ internal sealed record DeferredDeletion(long Revision, int FirstSub, BulkDeletio
         batch.Put(Family.Meta, Key(Prefix, Revision, FirstSub), scratch.Written);
     }
 
-    /// <summary>Notes in the store that the pair of a key has left before its turn.</summary>
+    /// <summary>Records that a key's version was moved before its turn.</summary>
     public void StoreMoved(IStoreBatch batch, ByteWriter scratch, ByteString key, long modRevision)
     {
         scratch.Clear();
@@ -115,7 +133,7 @@ internal sealed record DeferredDeletion(long Revision, int FirstSub, BulkDeletio
         batch.Put(Family.Meta, [.. Key(MovedPrefix, Revision, FirstSub), .. key.Span], scratch.Written);
     }
 
-    /// <summary>Notes in the store that all is done.</summary>
+    /// <summary>Removes the records of the finished deletion.</summary>
     public void Forget(IStoreBatch batch)
     {
         batch.Delete(Family.Meta, Key(Prefix, Revision, FirstSub));

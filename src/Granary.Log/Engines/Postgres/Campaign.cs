@@ -3,32 +3,32 @@ using Microsoft.Extensions.Logging;
 namespace Granary.Log.Engines.Postgres;
 
 /// <summary>
-/// Waits until nobody else leads, and takes over. Nobody is taken for silent before no sign of life of theirs was seen for their lease time, by
-/// the clock of the one that looks.
+/// Waits until leadership is vacant, then takes over. A leader counts as failed only after this process has seen no heartbeat from it for
+/// the lease time, measured on this process's clock.
 /// </summary>
-/// <param name="database">Has the tables.</param>
-/// <param name="options">Settings.</param>
-/// <param name="candidate">Who this process is.</param>
-/// <param name="clock">Goes on while the machine is suspended.</param>
-/// <param name="follow">Told who leads and of the last record, again and again, to read on to it over the connection.</param>
-/// <param name="logger">Told of who leads.</param>
+/// <param name="database">The database that holds the log.</param>
+/// <param name="options">The engine's settings.</param>
+/// <param name="candidate">This process's identity.</param>
+/// <param name="clock">A clock that keeps running while the machine is suspended.</param>
+/// <param name="follow">Called after each poll with the session and the leadership row, to read the new records.</param>
+/// <param name="logger">Logs changes of leader.</param>
 internal sealed partial class Campaign(
     PostgresDatabase database, PostgresOptions options, Candidate candidate, TimeProvider clock, Action<PostgresSession, LeadershipRow> follow, ILogger logger)
 {
-    // The least that the system's waits can tell apart.
+    // The resolution of the system's timed waits.
     private static readonly TimeSpan Instant = TimeSpan.FromMilliseconds(1);
 
     private readonly RetryLog _retries = new(database, logger);
 
-    // The row as it was when its leader last gave a sign of life, and when that was seen here.
+    // The row as of the leader's last heartbeat, and when this process first saw it.
     private LeadershipRow? _seen;
     private long _seenAt;
     private long _toldLeaderId;
 
-    /// <summary>Waits, and begins a term of its own.</summary>
-    /// <returns>The row of that term, and the time at which it was asked for.</returns>
+    /// <summary>Waits until leadership is vacant, then starts a new term.</summary>
+    /// <returns>The row of the new term, and the timestamp at which the takeover was sent.</returns>
     /// <exception cref="PostgresUnusableException">The database cannot be used.</exception>
-    /// <exception cref="OperationCanceledException">It was given up.</exception>
+    /// <exception cref="OperationCanceledException">The campaign was canceled.</exception>
     public (LeadershipRow Row, long SentAt) Win(CancellationToken cancellationToken)
     {
         PostgresSession? session = null;
@@ -47,7 +47,7 @@ internal sealed partial class Campaign(
                 }
                 catch (Exception exception) when (PostgresErrors.IsTransient(exception))
                 {
-                    // While nobody looks, the leader cannot be seen to be silent.
+                    // Time without a connection does not count as a missed heartbeat, so the timer restarts.
                     session?.Dispose();
                     (session, _seen) = (null, null);
                     _retries.Failed(exception);
@@ -86,7 +86,7 @@ internal sealed partial class Campaign(
             : null;
     }
 
-    // Until the next sign of life is due, or until there should have been one for too long.
+    // Until the next heartbeat is due or the leader's lease runs out, whichever comes first.
     private TimeSpan Pause()
     {
         var left = _seen is null ? options.HeartbeatInterval : Patience(_seen) - clock.GetElapsedTime(_seenAt) + Instant;

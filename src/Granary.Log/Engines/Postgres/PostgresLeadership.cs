@@ -5,9 +5,8 @@ using Npgsql;
 namespace Granary.Log.Engines.Postgres;
 
 /// <summary>
-/// This process leads: it has the row's term, and says again and again that it is there. Nobody takes over before having seen no sign of it for
-/// its lease time by a clock of their own; it takes itself for the leader only for less than that since it last sent one that arrived. So no
-/// clock of a database or another machine is relied on, but for how fast it goes.
+/// This process's term as the leader. It holds the term in the leadership row and sends heartbeats, each of which extends the leader lease.
+/// <c>LeaderProof</c> explains why the lease is safe.
 /// </summary>
 public sealed partial class PostgresLeadership : IDisposable
 {
@@ -50,41 +49,41 @@ public sealed partial class PostgresLeadership : IDisposable
         _thread.Start();
     }
 
-    /// <summary>The term in which this process leads.</summary>
+    /// <summary>The term in which this process is the leader.</summary>
     public long Term { get; }
 
-    /// <summary>The id that no other leader has.</summary>
+    /// <summary>A unique ID of this leader. Term numbers can repeat after the database loses data.</summary>
     public long LeaderId { get; }
 
-    /// <summary>The last record of the terms before.</summary>
+    /// <summary>The index of the last record of the earlier terms.</summary>
     public long LastIndex { get; }
 
-    /// <summary>Cancelled when this process has found out that it leads no more.</summary>
+    /// <summary>Canceled when this process learns that it is no longer the leader.</summary>
     public CancellationToken Lost => _lost.Token;
 
-    /// <summary>Why it leads no more, or null.</summary>
+    /// <summary>Why leadership was lost, or null.</summary>
     public string? LostReason => _lostReason;
 
-    /// <summary>Whether another process leads now, which is no fault of anything.</summary>
+    /// <summary>Whether leadership was lost by being replaced or removed, and not through an error.</summary>
     public bool IsDeposed => _isDeposed;
 
-    /// <summary>The member that is to take over when this process gives leadership up; 0 for any.</summary>
+    /// <summary>The member that should take over when this leader resigns, or 0 for any.</summary>
     public ulong Successor { get; set; }
 
-    /// <summary>Whether nobody else can lead at this moment.</summary>
+    /// <summary>Whether the leader lease is valid now.</summary>
     public bool IsProved => _proof.Holds;
 
     /// <summary>Whether the database has acknowledged a recent heartbeat.</summary>
     internal bool IsDatabaseResponsive => _acknowledged.IsWithin(ResponsiveWithin + _options.HeartbeatInterval);
 
-    /// <summary>Waits until nobody else leads, following the log meanwhile, and begins a term of its own.</summary>
-    /// <param name="database">Has the tables.</param>
-    /// <param name="options">Settings.</param>
-    /// <param name="candidate">Who this process is.</param>
-    /// <param name="clock">Goes on while the machine is suspended.</param>
-    /// <param name="follow">Told who leads and of the last record, again and again, to read on to it over the connection.</param>
-    /// <param name="logger">Told of who leads.</param>
-    /// <param name="cancellationToken">Gives up.</param>
+    /// <summary>Follows the log until leadership is vacant, then starts a new term.</summary>
+    /// <param name="database">The database that holds the log.</param>
+    /// <param name="options">The engine's settings.</param>
+    /// <param name="candidate">This process's identity.</param>
+    /// <param name="clock">A clock that keeps running while the machine is suspended.</param>
+    /// <param name="follow">Called after each poll with the session and the leadership row, to read the new records.</param>
+    /// <param name="logger">Logs changes of leader.</param>
+    /// <param name="cancellationToken">A token that cancels the campaign.</param>
     /// <exception cref="PostgresUnusableException">The database cannot be used.</exception>
     public static PostgresLeadership Acquire(
         PostgresDatabase database,
@@ -99,11 +98,14 @@ public sealed partial class PostgresLeadership : IDisposable
         return new PostgresLeadership(database, options, clock, logger, row, sentAt);
     }
 
-    /// <summary>Returns once it is proved that this process led after the call began.</summary>
-    /// <exception cref="EtcdException">It leads no more, or nobody knows in time.</exception>
+    /// <summary>Returns once this process is confirmed to have been the leader at some point after the call started.</summary>
+    /// <exception cref="EtcdException">Leadership was lost, or could not be confirmed in time.</exception>
     public ValueTask Prove(CancellationToken cancellationToken) => _proof.Wait(cancellationToken);
 
-    /// <summary>This process shows the records up to one. The first ones of a term are told at once: all who follow wait for them.</summary>
+    /// <summary>
+    /// Records the last published index, which the next heartbeat stores. The first records of a term trigger a heartbeat immediately,
+    /// because the followers are waiting for them.
+    /// </summary>
     public void Shown(long index)
     {
         if (Interlocked.Exchange(ref _shownIndex, index) <= LastIndex)
@@ -112,14 +114,14 @@ public sealed partial class PostgresLeadership : IDisposable
         }
     }
 
-    /// <summary>Another process leads.</summary>
+    /// <summary>Records that this leader was replaced or removed.</summary>
     public void Depose(string reason)
     {
         _isDeposed = true;
         Lose(reason);
     }
 
-    /// <summary>It has been found out that this process leads no more.</summary>
+    /// <summary>Records that this process is no longer the leader.</summary>
     public void Lose(string reason)
     {
         lock (_lock)
@@ -136,7 +138,7 @@ public sealed partial class PostgresLeadership : IDisposable
         Log.Lost(_logger, Term, reason);
     }
 
-    /// <summary>Gives leadership up, so that others need not wait.</summary>
+    /// <summary>Resigns, so that the followers need not wait for the lease to expire.</summary>
     public void Dispose()
     {
         if (Interlocked.Exchange(ref _isDisposed, true))

@@ -2,14 +2,35 @@ using Granary.Storage.Stores.Rocks;
 
 namespace Granary.Storage.Stores.Lagging;
 
-/// <summary>
-/// Keeps the newest writes in a table in front of RocksDB, so that few writes wait for RocksDB. A full table is frozen, and a thread of this store drains it
-/// into RocksDB as one batch, in key order. A snapshot has all that was written before it, wherever that is. A crash loses the tables, as it loses what
-/// RocksDB has not flushed: whole batches, the newest ones.
-/// </summary>
+/// <summary>A write buffer in front of RocksDB, so that a commit rarely waits for RocksDB.</summary>
+/// <remarks>
+/// <para>
+/// Writes are appended to the current table in memory. A full table is frozen, and a background thread drains it into RocksDB as one sorted
+/// batch that contains only the last change of each key. These invariants make the buffer invisible to its callers:
+/// </para>
+/// <list type="bullet">
+/// <item>
+/// A snapshot sees exactly the batches written before it. It layers the entries that the current table had at that moment over the frozen
+/// table and a RocksDB snapshot, and reads from the newest layer down.
+/// </item>
+/// <item>
+/// A table holds only whole batches, and tables are drained in order. A batch that bypasses the tables is written after they have been
+/// drained. So RocksDB always holds a prefix of the batches, which is the state at one applied index.
+/// </item>
+/// <item>
+/// The buffer is not durable; the commit log is. A crash loses only the newest batches, and replaying the log restores them. <c>Flush</c>
+/// drains the tables first, so the log is never truncated past a buffered write.
+/// </item>
+/// <item>
+/// At most one table is frozen. A writer that fills the next table first waits for the drain, or performs it. This bounds memory and
+/// applies backpressure when RocksDB is slow.
+/// </item>
+/// <item>A failed drain leaves its table frozen and readable. The next write retries the drain, and throws if it fails again.</item>
+/// </list>
+/// </remarks>
 public sealed class LaggingStore : IStore
 {
-    // A scan sorts what it sees of a table. When that is more than this, the table is drained early for the sake of the next scans.
+    // A scan sorts the table entries that it can see. Above this number, the table is drained early to speed up later scans.
     private const int MaxSortedEntries = 256;
 
     private readonly RocksStore _store;
@@ -27,7 +48,7 @@ public sealed class LaggingStore : IStore
     // Held while the next four fields change, or are read together.
     private readonly Lock _gate = new();
 
-    // The state before the table's first entry: RocksDB's own, or the frozen table on top of that.
+    // The state before the table's first entry: a RocksDB snapshot, with the frozen table on top if there is one.
     private Shared<IStoreSnapshot> _below;
     private volatile OverlaySnapshot? _frozen;
     private Shared<ChangeTable> _table;
@@ -35,7 +56,7 @@ public sealed class LaggingStore : IStore
     // Entries of the table that belong to whole batches.
     private int _count;
 
-    // For figures only: it is not held.
+    // For statistics only: this reference is not counted.
     private volatile ChangeTable? _frozenTable;
 
     private volatile bool _isWantedEarly;
@@ -43,10 +64,10 @@ public sealed class LaggingStore : IStore
     private bool _hasDrained;
     private bool _isDisposed;
 
-    /// <param name="store">Nobody else writes it from now on. It is disposed of with this.</param>
+    /// <param name="store">The underlying store. This instance becomes its only writer and disposes of it.</param>
     /// <param name="tableBytes">
-    /// Bytes of keys and values in one table. A larger batch goes straight to RocksDB. So does one that deletes a range, and every batch while snapshots hold
-    /// all tables.
+    /// The capacity of one table, in bytes of keys and values. A larger batch is written directly to RocksDB. So is a batch with a range
+    /// deletion, and every batch while snapshots hold all tables.
     /// </param>
     public LaggingStore(RocksStore store, int tableBytes)
     {
@@ -60,7 +81,7 @@ public sealed class LaggingStore : IStore
     }
 
     /// <summary>
-    /// Called by this store's thread after a drain. A snapshot from before it should be exchanged for a new one: it holds a table, and what it reads from
+    /// Called on the drain thread after a drain. The owner should replace its snapshot: an older one pins a table, and what it reads from
     /// RocksDB is not cached.
     /// </summary>
     public Action? OnDrained { get; set; }
@@ -93,7 +114,7 @@ public sealed class LaggingStore : IStore
         var changes = (RocksBatch)batch;
         if (changes.HasRanges)
         {
-            // Most of what has to be in RocksDB before it gets there while other writers go on.
+            // Drain most of the buffer before taking the lock, so that other writers can continue.
             CatchUp();
         }
 
@@ -106,7 +127,7 @@ public sealed class LaggingStore : IStore
 
         if (_hasFailed)
         {
-            // The thread has nobody to tell. Here it succeeds after all, or the caller learns why not.
+            // The drain thread cannot report its failure. Retry here, so that the caller gets the error if it persists.
             Drain();
         }
 
@@ -143,7 +164,7 @@ public sealed class LaggingStore : IStore
 
     public void CatchUp()
     {
-        // Writers go on during both drains.
+        // Writers can continue during both drains.
         Drain();
         lock (_writing)
         {
@@ -173,12 +194,12 @@ public sealed class LaggingStore : IStore
 
             try
             {
-                // RocksDB keeps what it has when it is closed.
+                // RocksDB persists what it has received when it is closed.
                 CatchUp();
             }
             catch (Exception exception) when (exception is IOException or RocksException)
             {
-                // As after a crash: the log has it.
+                // As after a crash, the writes are replayed from the log.
             }
 
             using var draining = _draining.EnterScope();
@@ -217,7 +238,7 @@ public sealed class LaggingStore : IStore
             }
             catch (Exception)
             {
-                // The table stays frozen, and the next write tries again.
+                // The table stays frozen, and the next write retries the drain.
                 _hasFailed = true;
             }
         }
@@ -232,7 +253,7 @@ public sealed class LaggingStore : IStore
         }
     }
 
-    // The table is empty, so what is below it stays.
+    // The current table is empty, so it can be replaced without changing the layers below it.
     private void TryAnotherTable()
     {
         var (before, next) = (_table, _tables.Take());
@@ -244,7 +265,10 @@ public sealed class LaggingStore : IStore
         before.Release();
     }
 
-    /// <summary>Begins a new table, unless this one is empty. One table is frozen at most: a writer who is faster than the thread drains the one before.</summary>
+    /// <summary>
+    /// Freezes the current table and starts a new one, unless it is empty. At most one table is frozen, so a writer that outpaces the drain
+    /// thread drains the previous one itself.
+    /// </summary>
     private void Freeze()
     {
         if (_count == 0)
@@ -262,7 +286,7 @@ public sealed class LaggingStore : IStore
         }
     }
 
-    /// <summary>Returns when RocksDB has the table that is frozen, if one is.</summary>
+    /// <summary>Writes the frozen table to RocksDB, if there is one.</summary>
     private void Drain()
     {
         using var draining = _draining.EnterScope();
@@ -270,7 +294,7 @@ public sealed class LaggingStore : IStore
         {
             WriteThrough(frozen);
 
-            // Not told from here: the caller may hold a lock that the one who is told needs.
+            // OnDrained is not called from here: the caller may hold a lock that the callback needs.
             Volatile.Write(ref _hasDrained, true);
             _hasWork.Set();
         }
@@ -278,7 +302,7 @@ public sealed class LaggingStore : IStore
         _hasFailed = false;
     }
 
-    /// <summary>Writes to RocksDB, which then has all but the table.</summary>
+    /// <summary>Writes to RocksDB, which then contains everything except the current table.</summary>
     private void WriteThrough(IOrderedChanges changes)
     {
         _store.WriteInOrder(changes);
