@@ -5,15 +5,15 @@ using Orleans.Streams;
 namespace Granary.Streams;
 
 /// <summary>
-/// The agent's cache as a view over the replica: it holds nothing itself, each cursor reads at its own revision. What is compacted
-/// is missed, everything else is there.
+/// The pulling agent's cache, implemented as a view of the replica. It stores nothing: each cursor reads at its own revision. Only
+/// compacted revisions are cache misses.
 /// </summary>
 internal sealed class CommitCache(Replica replica) : IQueueAdapterCache, IQueueCache
 {
     private readonly Replica _replica = replica;
     private int _cursors;
 
-    /// <summary>Whether anyone follows: if not, nothing needs to be read.</summary>
+    /// <summary>Whether the stream has a subscriber. If not, nothing needs to be read.</summary>
     public bool IsFollowed => Volatile.Read(ref _cursors) > 0;
 
     public IQueueCache CreateQueueCache(QueueId queueId) => this;
@@ -22,7 +22,7 @@ internal sealed class CommitCache(Replica replica) : IQueueAdapterCache, IQueueC
 
     public void AddToCache(IList<IBatchContainer> messages)
     {
-        // The replica has them.
+        // The replica already has them.
     }
 
     public bool TryPurgeFromCache(out IList<IBatchContainer> purgedItems)
@@ -33,7 +33,7 @@ internal sealed class CommitCache(Replica replica) : IQueueAdapterCache, IQueueC
 
     public bool IsUnderPressure() => false;
 
-    /// <exception cref="QueueCacheMissException">The revision is compacted.</exception>
+    /// <exception cref="QueueCacheMissException">The revision has been compacted.</exception>
     public IQueueCacheCursor GetCacheCursor(StreamId streamId, StreamSequenceToken? token)
     {
         var state = _replica.State;
@@ -51,7 +51,7 @@ internal sealed class CommitCache(Replica replica) : IQueueAdapterCache, IQueueC
         private readonly StreamId _streamId;
         private readonly FeedFollower _follower;
 
-        // The agent may step over what comes first, as delivered already: that must be the commit of the token and no other.
+        // The agent may skip the first item as already delivered, so that item must contain only the token's commit.
         private bool _isFirst;
         private CommitContainer? _current;
         private bool _disposed;
@@ -89,7 +89,7 @@ internal sealed class CommitCache(Replica replica) : IQueueAdapterCache, IQueueC
 
             if (_isFirst && commits[0].Revision != next)
             {
-                // The revision that a store begins with has none.
+                // A store's initial revision has no commit.
                 commits = [];
             }
 
@@ -102,7 +102,7 @@ internal sealed class CommitCache(Replica replica) : IQueueAdapterCache, IQueueC
 
         public void Refresh(StreamSequenceToken token)
         {
-            // It knows its place.
+            // The cursor tracks its own position.
         }
 
         public void RecordDeliveryFailure()

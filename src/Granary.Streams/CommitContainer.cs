@@ -3,7 +3,9 @@ using Orleans.Streams;
 
 namespace Granary.Streams;
 
-/// <summary>Consecutive commits on their way to one consumer. Its token is the last revision: whoever resumes there has them all.</summary>
+/// <summary>
+/// Consecutive commits for one consumer. The sequence token is the last revision, so a consumer that resumes from it has them all.
+/// </summary>
 [GenerateSerializer, Immutable, Alias("Granary.CommitContainer")]
 internal sealed class CommitContainer(StreamId streamId, long revision, Commit[] commits) : IBatchContainer
 {
@@ -29,6 +31,6 @@ internal sealed class CommitContainer(StreamId streamId, long revision, Commit[]
         }
     }
 
-    // The trace context of each commit travels in the commit: a container has many.
+    // A container holds many commits, so each commit carries its own trace context.
     public bool ImportRequestContext() => false;
 }

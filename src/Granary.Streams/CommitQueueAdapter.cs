@@ -5,11 +5,13 @@ using Orleans.Streams;
 
 namespace Granary.Streams;
 
-/// <summary>A stream provider's one queue on this silo: the commits of its replica. It is read only; what is in it comes through the log.</summary>
-/// <param name="name">Of the provider.</param>
-/// <param name="replica">What is followed.</param>
-/// <param name="stream">The one stream of the queue.</param>
-/// <param name="begun">Until it completes nothing is read.</param>
+/// <summary>
+/// A stream provider's only queue on this silo: the commits of the local replica. It is read-only, because writes go through the log.
+/// </summary>
+/// <param name="name">The name of the provider.</param>
+/// <param name="replica">The replica whose commits are streamed.</param>
+/// <param name="stream">The only stream of the queue.</param>
+/// <param name="begun">Nothing is read until this task completes.</param>
 internal sealed class CommitQueueAdapter(string name, Replica replica, StreamId stream, Task begun) : IQueueAdapterFactory, IQueueAdapter, IStreamQueueMapper
 {
     private static readonly QueueId Queue = QueueId.GetQueueId("commits", 0, 0);

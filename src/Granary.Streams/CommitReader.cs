@@ -7,21 +7,23 @@ using Granary.Storage.Replicas;
 
 namespace Granary.Streams;
 
-/// <summary>Reads commits of the replica at any revision that is not compacted: from the feed, or from the store when the feed no longer has it.</summary>
+/// <summary>
+/// Reads the replica's commits from any revision that is not compacted: from the in-memory feed, or from the store for older ones.
+/// </summary>
 internal static class CommitReader
 {
-    // One step: so much a consumer gets in one call, and so long the agent is busy with one consumer.
+    // Limits of one read. They bound a consumer's batch and the time that the agent spends on one consumer.
     private const int MaxCommits = 128;
     private const int MaxEventsFromStore = 1024;
 
-    // Of one whose events are not listed: with more ranges all who watch anything look for themselves.
+    // An unlisted commit with more ranges than this is reported as changing all keys.
     private const int MaxRanges = 64;
 
-    // Of one commit that is read from the store: with more, its events are not listed.
+    // A commit that is read from the store is unlisted if it exceeds either limit.
     private const int MaxListedEvents = 4096;
     private const int MaxListedBytes = 8 << 20;
 
-    /// <summary>Commits from a revision on; empty when it is still to come, null when it is compacted.</summary>
+    /// <summary>Reads commits from a revision on. Returns an empty array for a future revision, and null for a compacted one.</summary>
     public static Commit[]? Read(Replica replica, long from, int max = MaxCommits) =>
         replica.Feed.Read(from, Math.Min(max, MaxCommits)) is { } commits
             ? Array.ConvertAll([.. commits], ToCommit)
@@ -71,7 +73,10 @@ internal static class CommitReader
         return [.. commits];
     }
 
-    /// <summary>Reads the next commit, which the store has: each revision changes something, and of the compacted one its events are kept.</summary>
+    /// <summary>
+    /// Reads the next commit from the store. It exists, because every revision has changes and compaction keeps the events of the compacted
+    /// revision.
+    /// </summary>
     private static Commit ReadCommit(ReplicaView view, long from)
     {
         var events = new List<Event>();

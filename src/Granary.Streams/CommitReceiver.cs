@@ -4,16 +4,17 @@ using Orleans.Streams;
 
 namespace Granary.Streams;
 
-/// <summary>Tells the agent that there are new commits: waits for them inside the read, so that nothing is polled and nothing waits for a timer.</summary>
+/// <summary>
+/// Notifies the pulling agent of new commits. It waits for them inside the read, so delivery needs no polling and no timer.
+/// </summary>
 internal sealed class CommitReceiver(Replica replica, CommitCache cache, StreamId streamId, Task begun) : IQueueAdapterReceiver, IDisposable
 {
-    // While nobody follows, the agent hears of commits only as often: it finds new subscribers when it hears of one.
+    // Without subscribers the agent is notified at most this often. It discovers new subscribers when it is notified.
     private static readonly TimeSpan UnfollowedInterval = TimeSpan.FromMilliseconds(25);
 
     private readonly CancellationTokenSource _shutdown = new();
 
-    // The agent hears of the newest commit first, however old: somebody may have subscribed, and something been committed, before it
-    // was there to read.
+    // The first notification is for the newest commit, however old: a subscription and a commit may precede the agent's first read.
     private long _last;
 
     public Task Initialize(TimeSpan timeout) => Task.CompletedTask;
@@ -33,7 +34,7 @@ internal sealed class CommitReceiver(Replica replica, CommitCache cache, StreamI
 
             await replica.Feed.WaitBeyond(_last, either.Token);
 
-            // It only says where there is something new: what is delivered, each consumer's cursor reads.
+            // This only signals that there are new commits. Each consumer's cursor reads the commits themselves.
             var newest = replica.Feed.LastRevision;
             var first = _last == 0 ? newest : Math.Max(_last + 1, replica.State.CompactedRevision);
             _last = newest;

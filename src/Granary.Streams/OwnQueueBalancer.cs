@@ -2,7 +2,9 @@ using Orleans.Streams;
 
 namespace Granary.Streams;
 
-/// <summary>Every silo reads its own queue, out of its own replica: there is nothing to balance, and losing a silo disturbs no other.</summary>
+/// <summary>
+/// Every silo reads its own queue from its own replica, so there is nothing to balance and a silo's failure affects no other.
+/// </summary>
 internal sealed class OwnQueueBalancer : IStreamQueueBalancer
 {
     private IStreamQueueMapper? _mapper;

@@ -4,7 +4,7 @@ using PermissionType = Granary.Protos.Permission.Types.Type;
 
 namespace Granary.Client;
 
-/// <summary>The calls of an operator.</summary>
+/// <summary>Implements the administration API on top of the client's calls.</summary>
 internal sealed class GranaryAdministration(ICalls calls) : IGranaryAdministration
 {
     public async Task<IReadOnlyList<Member>> ListMembersAsync(CancellationToken cancellationToken) =>

@@ -2,10 +2,13 @@ using System.Collections.Concurrent;
 
 namespace Granary.Client.Connections;
 
-/// <summary>What ends calls: their timeout, their caller, or the client, which is disposed of. The sources of tokens are used again, with their timers.</summary>
+/// <summary>
+/// Cancels calls when they time out, when their caller cancels, or when the client is disposed of. Token sources and their timers are
+/// pooled.
+/// </summary>
 internal sealed class CallEnds : IDisposable
 {
-    // More than are under way at a time in almost all programs.
+    // The pool size: more than the number of concurrent calls in almost any program.
     private const int Most = 1024;
 
     private readonly ConcurrentBag<CancellationTokenSource> _unused = [];
@@ -15,10 +18,10 @@ internal sealed class CallEnds : IDisposable
     /// <summary>Whether the client was disposed of.</summary>
     public bool IsClosing => _closing.IsCancellationRequested;
 
-    /// <summary>Begins a call. Its end is to be disposed of.</summary>
-    /// <param name="timeout">How long it may take.</param>
-    /// <param name="connectTimeout">How long until <see cref="CallEnd.IsConnected"/> at most.</param>
-    /// <param name="cancellationToken">Gives up.</param>
+    /// <summary>Starts a call. The caller must dispose of the result.</summary>
+    /// <param name="timeout">The timeout of the call.</param>
+    /// <param name="connectTimeout">The timeout until <see cref="CallEnd.IsConnected"/> is called.</param>
+    /// <param name="cancellationToken">A token that cancels the request.</param>
     public CallEnd Begin(TimeSpan timeout, TimeSpan connectTimeout, CancellationToken cancellationToken)
     {
         if (_unused.TryTake(out var source))
@@ -34,7 +37,9 @@ internal sealed class CallEnds : IDisposable
         return new CallEnd(this, source, Environment.TickCount64 + (long)timeout.TotalMilliseconds, Ending(source, _closing.Token), Ending(source, cancellationToken));
     }
 
-    /// <summary>Ends all calls. Its own source stays: there may be calls yet, which are to learn why they end.</summary>
+    /// <summary>
+    /// Cancels all calls. The source is not disposed of, because calls in progress still read it to learn why they ended.
+    /// </summary>
     public void Dispose() => _closing.Cancel();
 
     private static CancellationTokenRegistration Ending(CancellationTokenSource source, CancellationToken cause) =>
@@ -53,13 +58,13 @@ internal sealed class CallEnds : IDisposable
         }
     }
 
-    /// <summary>The end of one call.</summary>
+    /// <summary>The cancellation of one call.</summary>
     public readonly struct CallEnd(
         CallEnds all, CancellationTokenSource source, long until, CancellationTokenRegistration closing, CancellationTokenRegistration caller) : IDisposable
     {
         public CancellationToken Token => source.Token;
 
-        /// <summary>There is a connection: the call has all of its time.</summary>
+        /// <summary>Signals that the call has a connection, so the full call timeout applies from now on.</summary>
         public void IsConnected() => source.CancelAfter((int)Math.Clamp(until - Environment.TickCount64, 0, int.MaxValue));
 
         public void Dispose()

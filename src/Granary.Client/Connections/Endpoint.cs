@@ -4,14 +4,14 @@ using Grpc.Net.Client;
 
 namespace Granary.Client.Connections;
 
-/// <summary>One server, with its connections.</summary>
+/// <summary>One server and the connections to it.</summary>
 internal sealed class Endpoint : IDisposable
 {
     private readonly GrpcChannel _channel;
 
     public Endpoint(string address, GranaryClientOptions options)
     {
-        // With a client of ours, a stream that finds no connection makes one itself: nothing waits ever longer before it tries again.
+        // With our own HttpClient, a stream that finds no connection opens one itself, without gRPC's reconnect backoff.
         var handler = Handler(options);
         var client = new HttpClient(handler) { Timeout = Timeout.InfiniteTimeSpan };
         Unary = new UnaryCalls(new HttpMessageInvoker(handler, disposeHandler: false), new Uri(address), options.ConnectTimeout);
@@ -44,7 +44,7 @@ internal sealed class Endpoint : IDisposable
             KeepAlivePingDelay = options.KeepAlivePingDelay,
             KeepAlivePingTimeout = options.KeepAlivePingTimeout,
 
-            // A server counts pings without a call as abuse.
+            // Servers treat pings on a connection without calls as abuse.
             KeepAlivePingPolicy = HttpKeepAlivePingPolicy.WithActiveRequests,
         };
         if (options.ClientCertificate is { } certificate)

@@ -1,6 +1,6 @@
 namespace Granary.Client.Connections;
 
-/// <summary>Says which server is asked next: one after the other, but for those that have just failed, which rest.</summary>
+/// <summary>Selects endpoints round-robin, skipping those that are in backoff after a failure.</summary>
 internal sealed class Endpoints(IReadOnlyList<Endpoint> all, TimeProvider time) : IDisposable
 {
     private static readonly TimeSpan ShortestRest = TimeSpan.FromMilliseconds(100);
@@ -8,7 +8,7 @@ internal sealed class Endpoints(IReadOnlyList<Endpoint> all, TimeProvider time) 
 
     private readonly Lock _lock = new();
 
-    // Until when each rests, and for how long: twice as long each time, until it answers.
+    // The end and the length of each endpoint's backoff. The length doubles with each failure until the endpoint responds.
     private readonly long[] _restsUntil = new long[all.Count];
     private readonly TimeSpan[] _rest = new TimeSpan[all.Count];
     private int _last = Random.Shared.Next(all.Count);
@@ -16,8 +16,8 @@ internal sealed class Endpoints(IReadOnlyList<Endpoint> all, TimeProvider time) 
 
     public int Count => all.Count;
 
-    /// <summary>When all rest, the one that does so least long from now.</summary>
-    /// <param name="rest">For how long.</param>
+    /// <summary>Returns the next endpoint. If all are in backoff, returns the one whose backoff ends first.</summary>
+    /// <param name="rest">The remaining backoff of that endpoint.</param>
     public Endpoint Next(out TimeSpan rest)
     {
         rest = TimeSpan.Zero;
@@ -46,7 +46,7 @@ internal sealed class Endpoints(IReadOnlyList<Endpoint> all, TimeProvider time) 
             rest = _restsUntil[best] > now ? time.GetElapsedTime(now, _restsUntil[best]) : TimeSpan.Zero;
             if (rest == TimeSpan.Zero && _rest[best] != TimeSpan.Zero && _resting < all.Count)
             {
-                // One call finds out whether it answers again, which may take until the call's end. The others go to those that do not rest.
+                // One call probes the endpoint, which may take until its deadline. Meanwhile other calls use the healthy endpoints.
                 RestLonger(best);
             }
 
@@ -54,7 +54,7 @@ internal sealed class Endpoints(IReadOnlyList<Endpoint> all, TimeProvider time) 
         }
     }
 
-    /// <summary>It has not answered.</summary>
+    /// <summary>Records that an endpoint did not respond.</summary>
     public void Failed(Endpoint endpoint)
     {
         lock (_lock)
@@ -66,7 +66,7 @@ internal sealed class Endpoints(IReadOnlyList<Endpoint> all, TimeProvider time) 
             }
             else if (_restsUntil[place] > time.GetTimestamp())
             {
-                // Calls that were under way together fail together: that is one failure.
+                // Concurrent calls fail together, which counts as one failure.
                 return;
             }
 
@@ -74,7 +74,7 @@ internal sealed class Endpoints(IReadOnlyList<Endpoint> all, TimeProvider time) 
         }
     }
 
-    /// <summary>It has answered.</summary>
+    /// <summary>Records that an endpoint responded.</summary>
     public void Answered(Endpoint endpoint)
     {
         if (Volatile.Read(ref _resting) == 0)

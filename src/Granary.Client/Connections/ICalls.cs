@@ -4,25 +4,25 @@ using Granary.Protos;
 namespace Granary.Client.Connections;
 
 /// <summary>
-/// The calls of the API, each asked of a server that answers. Reads and what is repeatable are asked again until they are answered, everything else
-/// only where it has surely not been done.
+/// The transport for the API's calls. Reads and idempotent requests are retried until a server responds or the call times out. Other
+/// requests are retried only if they certainly were not applied.
 /// </summary>
-/// <remarks>Each throws <see cref="GranaryException"/> where there is no answer, or an error.</remarks>
+/// <remarks>Every method throws <see cref="GranaryException"/> on an error response or if no server responds.</remarks>
 internal interface ICalls : IDisposable
 {
-    /// <summary>A call with one request and one answer.</summary>
-    /// <param name="method">Which.</param>
-    /// <param name="request">With what.</param>
-    /// <param name="cancellationToken">Gives up.</param>
-    /// <param name="atMost">How long it may take, if that is less than any call may.</param>
+    /// <summary>Makes a unary call.</summary>
+    /// <param name="method">The method to call.</param>
+    /// <param name="request">The request.</param>
+    /// <param name="cancellationToken">A token that cancels the request.</param>
+    /// <param name="atMost">A timeout for this call, used if it is shorter than the client's call timeout.</param>
     Task<TResponse> Ask<TRequest, TResponse>(
         UnaryMethod<TRequest, TResponse> method, TRequest request, CancellationToken cancellationToken, TimeSpan? atMost = null)
         where TRequest : IMessage
         where TResponse : class, IMessage<TResponse>;
 
-    /// <summary>One watch of one server, until it breaks off: it is not resumed.</summary>
+    /// <summary>Opens a watch stream on one server. It is not resumed after an interruption.</summary>
     IAsyncEnumerable<WatchPart> Watch(WatchCreateRequest request, CancellationToken cancellationToken);
 
-    /// <summary>One snapshot of one server.</summary>
+    /// <summary>Streams a snapshot from one server.</summary>
     IAsyncEnumerable<SnapshotResponse> Snapshot(SnapshotRequest request, CancellationToken cancellationToken);
 }

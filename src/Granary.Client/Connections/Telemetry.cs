@@ -4,7 +4,7 @@ using Grpc.Core;
 
 namespace Granary.Client.Connections;
 
-/// <summary>What a client tells of its calls: spans and metrics, both named <c>Granary.Client</c>.</summary>
+/// <summary>The client's spans and metrics. Both sources are named <c>Granary.Client</c>.</summary>
 internal static class Telemetry
 {
     public const string Name = "Granary.Client";

@@ -3,12 +3,12 @@ using Grpc.Core;
 
 namespace Granary.Client.Connections;
 
-/// <summary>The token that calls are made with. A server that does not know it, or any more, has a new one got: one for all who wait.</summary>
+/// <summary>Caches the auth token. When a server rejects it, one request obtains a new token for all waiting calls.</summary>
 internal sealed class Tokens(string? user, string? password, Endpoints endpoints, TimeProvider time)
 {
     public const string PermissionDenied = "etcdserver: permission denied";
 
-    // An etcd says them of some calls without a code of their own, and behind another word.
+    // For some calls etcd reports these errors without a specific status code and with a prefix, so they are matched by text.
     private static readonly string[] Outdated = ["invalid auth token", "user name is empty", "revision of auth store is old"];
 
     private static readonly Metadata None = [];
@@ -17,11 +17,11 @@ internal sealed class Tokens(string? user, string? password, Endpoints endpoints
     private Metadata? _headers;
     private Task<Metadata>? _getting;
 
-    /// <summary>What a call is sent with.</summary>
-    /// <param name="endpoint">Who is asked for a token, if there is none.</param>
-    /// <param name="timeout">How long.</param>
-    /// <param name="cancellationToken">Gives up waiting.</param>
-    /// <exception cref="RpcException">The server gives no token.</exception>
+    /// <summary>Returns the headers for a call, authenticating first if necessary.</summary>
+    /// <param name="endpoint">The endpoint that is asked for a token if none is cached.</param>
+    /// <param name="timeout">How long to wait for a token.</param>
+    /// <param name="cancellationToken">A token that cancels the wait.</param>
+    /// <exception cref="RpcException">The server did not issue a token.</exception>
     public async ValueTask<Metadata> Headers(Endpoint endpoint, TimeSpan timeout, CancellationToken cancellationToken)
     {
         if (user is null)
@@ -55,17 +55,20 @@ internal sealed class Tokens(string? user, string? password, Endpoints endpoints
         }
     }
 
-    /// <summary>Whether a call that was refused for this is to be made again.</summary>
+    /// <summary>Whether a call that failed with this error should be retried with a new token.</summary>
     public bool IsOutdated(RpcException exception) => user is not null && (exception.StatusCode == StatusCode.Unauthenticated || IsAboutToken(exception.Status.Detail));
 
-    /// <summary>Whether a watch that was refused for this is to be made again. An old etcd says of a token that it does not know that it may not do this.</summary>
+    /// <summary>
+    /// Whether a watch that was canceled for this reason should be retried with a new token. Older etcd versions report an unknown token as
+    /// "permission denied".
+    /// </summary>
     public bool IsOutdated(string reason) => user is not null && (IsAboutToken(reason) || reason.Contains(PermissionDenied, StringComparison.Ordinal));
 
-    /// <summary>Whether a server says so of a token that it does not take.</summary>
+    /// <summary>Whether an error text means that the server did not accept the token.</summary>
     public static bool IsAboutToken(string reason) => Outdated.Any(text => reason.Contains(text, StringComparison.Ordinal));
 
-    /// <summary>Whoever is next gets a new one, unless somebody has since.</summary>
-    /// <param name="before">What the call was sent with that was refused.</param>
+    /// <summary>Discards a rejected token, unless another call has already replaced it.</summary>
+    /// <param name="before">The headers of the rejected call.</param>
     public void Forget(Metadata before)
     {
         lock (_lock)
@@ -74,7 +77,7 @@ internal sealed class Tokens(string? user, string? password, Endpoints endpoints
         }
     }
 
-    /// <summary>The same, whatever it is.</summary>
+    /// <summary>Discards the cached token unconditionally.</summary>
     public void Forget()
     {
         lock (_lock)
@@ -83,7 +86,7 @@ internal sealed class Tokens(string? user, string? password, Endpoints endpoints
         }
     }
 
-    // All who wait may have given up before it fails.
+    // Observes the exception, because all waiters may have canceled before the task fails.
     private static Task<Metadata> Observed(Task<Metadata> getting)
     {
         getting.ContinueWith(static task => task.Exception, CancellationToken.None, TaskContinuationOptions.OnlyOnFaulted, TaskScheduler.Default);
@@ -92,7 +95,7 @@ internal sealed class Tokens(string? user, string? password, Endpoints endpoints
 
     private async Task<Metadata> Get(Endpoint endpoint, TimeSpan timeout)
     {
-        // Whoever began this holds the lock yet, and may block the thread that its own code runs on.
+        // Yield first: the caller still holds the lock, and may block its own thread.
         await Task.CompletedTask.ConfigureAwait(ConfigureAwaitOptions.ForceYielding);
         try
         {
@@ -128,7 +131,7 @@ internal sealed class Tokens(string? user, string? password, Endpoints endpoints
         }
         catch (RpcException exception) when (exception is { StatusCode: StatusCode.FailedPrecondition, Status.Detail: "etcdserver: authentication is not enabled" })
         {
-            // It asks nobody, or not yet.
+            // Authentication is not enabled, at least not yet.
             return [];
         }
     }

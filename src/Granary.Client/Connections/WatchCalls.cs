@@ -7,8 +7,8 @@ using Grpc.Core;
 namespace Granary.Client.Connections;
 
 /// <summary>
-/// Watches by gRPC. What is told is read straight into what a caller is given: by way of protobuf's objects an event would take half as much memory again.
-/// The numbers of the fields are those of the .proto files.
+/// The gRPC watch call. Responses are parsed directly into the client's types, because going through protobuf's objects would take 50% more
+/// memory per event. The field numbers are those of the .proto files.
 /// </summary>
 internal static class WatchCalls
 {
@@ -24,8 +24,8 @@ internal static class WatchCalls
     public static AsyncDuplexStreamingCall<WatchRequest, WatchPart> Watch(this CallInvoker invoker, CallOptions options) =>
         invoker.AsyncDuplexStreamingCall(Method, host: null, options);
 
-    /// <summary>Reads a <see cref="WatchResponse"/>.</summary>
-    /// <exception cref="IOException">It is none.</exception>
+    /// <summary>Parses a <see cref="WatchResponse"/>.</summary>
+    /// <exception cref="IOException">The message is malformed.</exception>
     public static WatchPart Read(ReadOnlySequence<byte> response) => Read(response.IsSingleSegment ? response.FirstSpan : response.ToArray());
 
     private static WatchPart Read(ReadOnlySpan<byte> response)

@@ -2,7 +2,7 @@ using System.Buffers.Binary;
 
 namespace Granary.Client.Connections;
 
-/// <summary>Reads the fields of one protobuf message where they are, and makes no objects of them.</summary>
+/// <summary>Reads the fields of a protobuf message in place, without allocating.</summary>
 internal ref struct WireFields(ReadOnlySpan<byte> message)
 {
     private ReadOnlySpan<byte> _rest = message;
@@ -10,14 +10,14 @@ internal ref struct WireFields(ReadOnlySpan<byte> message)
     /// <summary>The number of the field.</summary>
     public int Number { get; private set; }
 
-    /// <summary>The value, if it is a number; 0 if it is none.</summary>
+    /// <summary>The value of a numeric field, or 0 for other types.</summary>
     public long Value { get; private set; }
 
-    /// <summary>The value, if it is bytes, text or a message; empty if it is none.</summary>
+    /// <summary>The value of a bytes, string or message field, or empty for other types.</summary>
     public ReadOnlySpan<byte> Bytes { get; private set; }
 
-    /// <summary>Goes to the next field. False at the end.</summary>
-    /// <exception cref="IOException">It is no protobuf message.</exception>
+    /// <summary>Moves to the next field. Returns false at the end of the message.</summary>
+    /// <exception cref="IOException">The message is malformed.</exception>
     public bool Next()
     {
         if (_rest.IsEmpty)

@@ -3,7 +3,7 @@ using Microsoft.Extensions.Diagnostics.HealthChecks;
 
 namespace Granary.Client;
 
-/// <summary>Reads a key as <c>etcdctl endpoint health</c> does: whoever is told that they may not read it has an answer too.</summary>
+/// <summary>Reads a key as <c>etcdctl endpoint health</c> does. "Permission denied" also counts as healthy.</summary>
 internal sealed class GranaryHealthCheck(IGranaryClient client) : IHealthCheck
 {
     private const string Key = "health";

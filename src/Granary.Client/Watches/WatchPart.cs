@@ -2,22 +2,22 @@ using Granary.Protos;
 
 namespace Granary.Client;
 
-/// <summary>What a server tells of a watch at once: maybe a part of a revision only.</summary>
+/// <summary>One watch response from a server. It may contain only a fragment of a revision.</summary>
 internal sealed class WatchPart
 {
-    /// <summary>The revision of the store when it was made.</summary>
+    /// <summary>The store's revision when the response was created.</summary>
     public long StoreRevision { get; init; }
 
-    /// <summary>Whether it says that the watch has begun.</summary>
+    /// <summary>Whether this response confirms that the watch was created.</summary>
     public bool IsCreation { get; init; }
 
-    /// <summary>Why the server ends the watch; null as long as it does not.</summary>
+    /// <summary>Why the server canceled the watch, or null if it did not.</summary>
     public string? Refusal { get; init; }
 
-    /// <summary>The first revision that is not compacted, if the one to tell is; else 0.</summary>
+    /// <summary>The oldest available revision if the watch's next revision has been compacted, otherwise 0.</summary>
     public long CompactRevision { get; init; }
 
-    /// <summary>Whether the rest of the revision is in the part that follows.</summary>
+    /// <summary>Whether the revision continues in the next response.</summary>
     public bool IsFragment { get; init; }
 
     public required WatchEvent[] Events { get; init; }

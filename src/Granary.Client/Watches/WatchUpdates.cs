@@ -1,9 +1,9 @@
 namespace Granary.Client;
 
-/// <summary>For who goes on when the history that is to be told is gone.</summary>
+/// <summary>Helpers for consumers that recover from a compaction.</summary>
 internal static class WatchUpdates
 {
-    /// <summary>False when what is next is compacted.</summary>
+    /// <summary>Moves to the next update. Returns false if the watch ended or its next revision has been compacted.</summary>
     public static async ValueTask<bool> HasNext(this IAsyncEnumerator<WatchUpdate> updates)
     {
         try

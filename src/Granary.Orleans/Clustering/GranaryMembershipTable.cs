@@ -8,15 +8,17 @@ using Orleans.Runtime;
 
 namespace Granary.Orleans.Clustering;
 
-/// <summary>Which silos there are. A row changes only together with the version of them all, in one txn; an etag is the revision of the last change.</summary>
+/// <summary>
+/// Orleans' membership table. A row and the table version always change together in one transaction. An ETag is a mod revision.
+/// </summary>
 internal sealed class GranaryMembershipTable(IGranaryClient client, IOptions<ClusterOptions> cluster) : IMembershipTable
 {
     private readonly MembershipKeys _keys = new(cluster.Value.ClusterId);
 
     public Task InitializeMembershipTable(bool tryInitTableVersion) => InitializeMembershipTableAsync(tryInitTableVersion, CancellationToken.None);
 
-    // Nothing has to be written: the first row brings the version along. A wrong password is told here, and ends the start. For a store that does not answer Orleans
-    // waits when it reads the table next.
+    // Nothing needs to be written, because the first row also creates the version. This read makes a wrong password fail the startup. If
+    // the store is unavailable, Orleans waits for it when it next reads the table.
     public async Task InitializeMembershipTableAsync(bool tryInitTableVersion, CancellationToken cancellationToken)
     {
         try
@@ -119,7 +121,7 @@ internal sealed class GranaryMembershipTable(IGranaryClient client, IOptions<Clu
         return new MembershipTableData(members, version);
     }
 
-    // That others take it for dead is a change too.
+    // A suspicion by another silo also counts as a change.
     private static DateTime LastChange(MembershipEntry entry) =>
         (entry.SuspectTimes ?? []).Select(static suspicion => suspicion.Item2).Append(entry.IAmAliveTime).Append(entry.StartTime).Max();
 }

@@ -4,8 +4,8 @@ using Orleans.Runtime;
 namespace Granary.Orleans.Clustering;
 
 /// <summary>
-/// The keys of a cluster's membership: its version, a row for each silo, and when each was last alive. That is apart from the row, so that it changes
-/// nothing that others watch.
+/// The keys of a cluster's membership: the table version, and a row and a heartbeat time for each silo. The heartbeat has its own key, so
+/// that updating it changes nothing that other silos watch.
 /// </summary>
 internal sealed class MembershipKeys(string clusterId)
 {
@@ -19,10 +19,10 @@ internal sealed class MembershipKeys(string clusterId)
 
     public string IsAlive(SiloAddress silo) => $"{_prefix}alive/{silo.ToParsableString()}";
 
-    /// <summary>The silo of a row's key; null where it is another key.</summary>
+    /// <summary>Returns the silo of a row key, or null for any other key.</summary>
     public SiloAddress? SiloOf(Bytes key) => Silo(key, "silos/");
 
-    /// <summary>The silo that is said to be alive by a key; null where it is another key.</summary>
+    /// <summary>Returns the silo of a heartbeat key, or null for any other key.</summary>
     public SiloAddress? AliveOf(Bytes key) => Silo(key, "alive/");
 
     private SiloAddress? Silo(Bytes key, string folder)

@@ -4,7 +4,7 @@ using Orleans.Runtime;
 
 namespace Granary.Orleans.Clustering;
 
-/// <summary>What the store keeps of a silo, as JSON that people can read.</summary>
+/// <summary>A silo's membership entry, stored as readable JSON.</summary>
 internal sealed record MembershipRow(
     SiloStatus Status,
     string? HostName,
@@ -29,9 +29,9 @@ internal sealed record MembershipRow(
         entry.IAmAliveTime,
         entry.SuspectTimes?.Select(static suspect => new Suspicion(suspect.Item1.ToParsableString(), suspect.Item2)).ToList() ?? []));
 
-    /// <param name="silo">Whose row.</param>
-    /// <param name="row">The row.</param>
-    /// <param name="isAliveAt">When it was last said to be alive; null: not since the row was written.</param>
+    /// <param name="silo">The silo that the row describes.</param>
+    /// <param name="row">The stored row.</param>
+    /// <param name="isAliveAt">The time of the silo's last heartbeat, or null if it has sent none.</param>
     public static MembershipEntry Decode(SiloAddress silo, Bytes row, DateTime? isAliveAt)
     {
         var decoded = JsonSerializer.Deserialize<MembershipRow>(row.Span)!;

@@ -8,7 +8,7 @@ using Orleans.Runtime;
 
 namespace Granary.Orleans.Clustering;
 
-/// <summary>Has a silo read the table anew as soon as it changes, where it would otherwise ask from time to time.</summary>
+/// <summary>Makes the silo refresh its membership view as soon as the table changes, instead of at its next poll.</summary>
 internal sealed partial class MembershipWatch(
     IGranaryClient client, IOptions<ClusterOptions> cluster, IClusterMembershipService membership, ILogger<MembershipWatch> logger)
     : ILifecycleParticipant<ISiloLifecycle>, IDisposable
@@ -41,7 +41,7 @@ internal sealed partial class MembershipWatch(
         {
             try
             {
-                // It is told at once when the watch begins: what has changed before is read then.
+                // The watch reports progress when it starts, so earlier changes are picked up too.
                 await foreach (var update in client.WatchAsync(version, new WatchOptions { ReportProgress = true }, _ending.Token))
                 {
                     await membership.Refresh(
@@ -55,7 +55,7 @@ internal sealed partial class MembershipWatch(
             }
             catch (Exception exception)
             {
-                // The silo asks from time to time all the same.
+                // The silo still polls the table in the meantime.
                 LogBrokenOff(logger, exception);
                 await Task.Delay(Pause, _ending.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             }

@@ -9,15 +9,16 @@ using Orleans.Runtime;
 namespace Granary.Orleans.Directories;
 
 /// <summary>
-/// Where each grain is. A second key, below its silo, comes and goes with each entry in one txn, so that the grains of a silo that is gone can be found.
+/// A grain directory. Each entry has an index key under its silo, written and deleted in the same transaction, so that the grains of a dead
+/// silo can be found.
 /// </summary>
 internal sealed partial class GranaryGrainDirectory(
     string name, IGranaryClient client, IOptions<ClusterOptions> cluster, ILogger<GranaryGrainDirectory> logger) : IGrainDirectory
 {
-    // Entries of a silo that is gone, at once.
+    // The number of a dead silo's entries that are removed concurrently.
     private const int Removals = 16;
 
-    // What may have been done is found out by doing it again: each change names what it changes.
+    // Every change is conditional, so one whose outcome is unknown can safely be retried.
     private const int MaxAttempts = 5;
 
     private static readonly TimeSpan Pause = TimeSpan.FromMilliseconds(200);
@@ -30,8 +31,8 @@ internal sealed partial class GranaryGrainDirectory(
 
     public Task<GrainAddress?> Register(GrainAddress address, GrainAddress? previousAddress) => Register(address, previousAddress, CancellationToken.None);
 
-    /// <summary>Enters a grain's address, unless there is one. One that is the previous one is replaced.</summary>
-    /// <returns>The address that there is now.</returns>
+    /// <summary>Registers a grain's address, unless another is registered. The given previous address is replaced.</summary>
+    /// <returns>The address that is now registered.</returns>
     public Task<GrainAddress?> Register(GrainAddress address, GrainAddress? previousAddress, CancellationToken cancellationToken) =>
         UntilAnswered(() => RegisterOnce(address, previousAddress, cancellationToken), cancellationToken);
 
@@ -47,7 +48,7 @@ internal sealed partial class GranaryGrainDirectory(
 
     public Task UnregisterSilos(List<SiloAddress> siloAddresses) => UnregisterSilos(siloAddresses, CancellationToken.None);
 
-    /// <summary>Forgets what silos have carried that are gone. What cannot be forgotten now is when it is looked for.</summary>
+    /// <summary>Removes the entries of dead silos. An entry that cannot be removed now is cleaned up when it is looked up.</summary>
     public async Task UnregisterSilos(List<SiloAddress> siloAddresses, CancellationToken cancellationToken)
     {
         foreach (var silo in siloAddresses)
@@ -64,7 +65,7 @@ internal sealed partial class GranaryGrainDirectory(
             }
             catch (GranaryException exception)
             {
-                // Orleans would forget no silo any more if this failed.
+                // If this threw, Orleans would stop cleaning up dead silos.
                 LogLeft(logger, silo, exception);
             }
         }
@@ -74,7 +75,7 @@ internal sealed partial class GranaryGrainDirectory(
     {
         var key = Key(address.GrainId);
 
-        // What is there, as far as is known: nothing at first.
+        // The entry as last seen. The first attempt assumes that there is none.
         GrainAddress? there = null;
         var revision = 0L;
         while (true)
@@ -154,7 +155,7 @@ internal sealed partial class GranaryGrainDirectory(
     [LoggerMessage(1, LogLevel.Warning, "Could not remove all grain registrations of silo {Silo}.")]
     private static partial void LogLeft(ILogger logger, SiloAddress silo, Exception exception);
 
-    /// <summary>What the store keeps of an address, as JSON that people can read.</summary>
+    /// <summary>A grain's address, stored as readable JSON.</summary>
     private sealed record Entry(string Silo, string Activation, long MembershipVersion)
     {
         public static Bytes Encode(GrainAddress address) => JsonSerializer.SerializeToUtf8Bytes(

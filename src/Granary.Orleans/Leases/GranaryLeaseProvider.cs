@@ -8,14 +8,14 @@ using Orleans.LeaseProviders;
 namespace Granary.Orleans.Leases;
 
 /// <summary>
-/// Leases of what one silo has at a time, such as the queues of a stream provider. Each is a key that lives by a lease of the store; the token is that
-/// lease's id. So a silo that is gone has nothing any more after the leases' time.
+/// Provides leases on resources that one silo owns at a time, such as the queues of a stream provider. Each is a key attached to a lease of
+/// the store, and its token is that lease's ID. A failed silo loses its resources when their TTL expires.
 /// </summary>
 internal sealed class GranaryLeaseProvider(IGranaryClient client, IOptions<ClusterOptions> cluster) : ILeaseProvider
 {
     private readonly string _prefix = $"orleans/{Uri.EscapeDataString(cluster.Value.ServiceId)}/leases/";
 
-    // What this silo could not renew, by key, with its id: Orleans does not use it from then on, and does not release it either.
+    // The lease IDs that this silo could not renew, by key. Orleans stops using such a lease, but does not release it.
     private readonly ConcurrentDictionary<string, long> _givenUp = new();
 
     public Task<AcquireLeaseResult[]> Acquire(string category, LeaseRequest[] leaseRequests) =>
@@ -32,7 +32,7 @@ internal sealed class GranaryLeaseProvider(IGranaryClient client, IOptions<Clust
         var id = 0L;
         try
         {
-            // Whoever asks in vain leaves nothing behind.
+            // Check first, so that an attempt on a held resource writes nothing.
             if (await client.GetAsync(key) is { } holder)
             {
                 if (!_givenUp.TryGetValue(key, out var own) || Id(holder.Value.ToString()) != own)
@@ -56,7 +56,7 @@ internal sealed class GranaryLeaseProvider(IGranaryClient client, IOptions<Clust
         }
         catch (GranaryException exception)
         {
-            // It may be taken all the same: nobody else is to wait for that to end.
+            // The transaction may have succeeded anyway. Revoke the lease, so that other silos need not wait for it to expire.
             await GiveBack(id);
             return Failed(request.ResourceKey, ResponseCode.TransientFailure, exception);
         }
@@ -94,15 +94,15 @@ internal sealed class GranaryLeaseProvider(IGranaryClient client, IOptions<Clust
         }
         catch (GranaryException)
         {
-            // It ends by itself.
+            // The lease will expire.
         }
     }
 
-    // Orleans asks every result of what it is, also where nothing was had.
+    // Orleans reads the resource key of every result, even a failed one.
     private static AcquireLeaseResult Failed(string resource, ResponseCode code, GranaryException? exception = null) =>
         new(new AcquiredLease(resource), code, exception);
 
-    // 0, which is none, where the token is none of ours.
+    // Returns 0, which is not a lease ID, if this provider did not issue the token.
     private static long Id(AcquiredLease lease) => Id(lease.Token);
 
     private static long Id(string? token) => long.TryParse(token, NumberStyles.HexNumber, CultureInfo.InvariantCulture, out var id) ? id : 0;

@@ -9,8 +9,7 @@ using Orleans.Runtime;
 namespace Granary.Orleans.Reminders;
 
 /// <summary>
-/// Of what grains are to be reminded. The keys are in the order of the grains' hashes, since each silo asks for a range of them; an etag is the revision
-/// of the last change.
+/// Orleans' reminder table. Keys are ordered by grain hash, because each silo reads a range of hashes. An ETag is a mod revision.
 /// </summary>
 internal sealed class GranaryReminderTable(IGranaryClient client, IOptions<ClusterOptions> cluster) : IReminderTable
 {
@@ -23,7 +22,7 @@ internal sealed class GranaryReminderTable(IGranaryClient client, IOptions<Clust
 
     public Task<ReminderTableData> ReadRows(uint begin, uint end) => ReadRows(begin, end, CancellationToken.None);
 
-    // Begin is not among them, end is. If end is not behind begin, the range goes on at the lowest hash.
+    // The range excludes begin and includes end. If end is not greater than begin, it wraps around.
     public async Task<ReminderTableData> ReadRows(uint begin, uint end, CancellationToken cancellationToken)
     {
         if (begin < end)
@@ -53,7 +52,7 @@ internal sealed class GranaryReminderTable(IGranaryClient client, IOptions<Clust
 
     public async Task<bool> RemoveRow(GrainId grainId, string reminderName, string eTag, CancellationToken cancellationToken)
     {
-        // An etag that is none of ours is that of no reminder.
+        // An ETag that this table did not issue matches no reminder.
         if (!long.TryParse(eTag, NumberStyles.None, CultureInfo.InvariantCulture, out var revision) || revision == 0)
         {
             return false;
@@ -87,7 +86,7 @@ internal sealed class GranaryReminderTable(IGranaryClient client, IOptions<Clust
             }
             catch (CompactedException)
             {
-                // All are read as of one revision, which somebody has compacted between two pages.
+                // The revision was compacted between two pages; retry at a later one.
             }
         }
     }
@@ -111,11 +110,11 @@ internal sealed class GranaryReminderTable(IGranaryClient client, IOptions<Clust
 
     private string Prefix(GrainId grain) => $"{_prefix}{Hash(grain.GetUniformHashCode())}/{Uri.EscapeDataString(grain.ToString())}/";
 
-    // Behind all keys of a hash: they go on with a slash, whose next character is a 0.
+    // Sorts after all keys with this hash: they continue with '/', and '0' is the next character.
     private string Behind(uint hash) => $"{_prefix}{Hash(hash)}0";
 
     private static string Hash(uint hash) => hash.ToString("x8", CultureInfo.InvariantCulture);
 
-    /// <summary>What the store keeps of a reminder, as JSON that people can read.</summary>
+    /// <summary>A reminder, stored as readable JSON.</summary>
     private sealed record Row(DateTime StartAt, TimeSpan Period);
 }

@@ -10,13 +10,14 @@ using Orleans.Storage;
 namespace Granary.Orleans.Storage;
 
 /// <summary>
-/// What grains keep: a state is the value of a key, its etag the revision of its last change. A state that is too large for one request is written in
-/// pieces beforehand; one txn makes them the state, and until then they live by a lease, so that nothing stays of a write that was not finished.
+/// Stores each grain state as the value of a key, with the mod revision as its ETag. A state that is too large for one request is first
+/// written in chunks, which one transaction then makes current. Until then the chunks are attached to a lease, so an unfinished write
+/// leaves nothing behind.
 /// </summary>
 internal sealed class GranaryGrainStorage(
     string name, GranaryGrainStorageOptions options, IGranaryClient client, IOptions<ClusterOptions> cluster, IActivatorProvider activators) : IGrainStorage
 {
-    // A txn names all pieces, and a server writes what it names in one record of its log: Granary's takes 48 MiB at most.
+    // One transaction rewrites all chunks, and must fit into one log record. Granary's limit for that is 48 MiB.
     private const int MaxPieces = 32;
 
     private static readonly TimeSpan PiecesLive = TimeSpan.FromMinutes(1);
@@ -45,7 +46,7 @@ internal sealed class GranaryGrainStorage(
             }
             catch (CompactedException)
             {
-                // It was written anew meanwhile, and what it was is forgotten: it is read anew.
+                // The state was overwritten and its old version compacted during the read; retry.
             }
         }
     }
@@ -89,14 +90,14 @@ internal sealed class GranaryGrainStorage(
             var piece = value.Slice(i * options.PieceBytes, Math.Min(options.PieceBytes, value.Length - (i * options.PieceBytes)));
             await client.PutAsync(key, piece, new PutOptions { LeaseId = lease.Id }, cancellationToken);
 
-            // It stays as it is, but for the lease.
+            // Keeps the chunk's value and detaches it from the lease.
             operations.Add(Op.Put(key, default, new PutOptions { KeepValue = true }));
         }
 
         return await Replace(keys, etag, operations, isInPieces: true, cancellationToken);
     }
 
-    // In one step: the state is what it was known to be, and is another one from then on. What the one before was kept in goes.
+    // Atomically checks the ETag, writes the new state and deletes the chunks of the old one.
     private async Task<long> Replace((string State, string Pieces) keys, string? etag, List<Operation> operations, bool isInPieces, CancellationToken cancellationToken)
     {
         var before = await client.GetAsync(keys.Pieces, cancellationToken);
@@ -146,10 +147,10 @@ internal sealed class GranaryGrainStorage(
 
     private string Prefix(Pieces pieces) => $"{_prefix}pieces/{pieces.Id:N}/";
 
-    /// <summary>The pieces of one state: where they are, and how many bytes they come to.</summary>
+    /// <summary>A reference to the chunks of one state: their ID and total size.</summary>
     private sealed record Pieces(Guid Id, int Bytes)
     {
-        /// <exception cref="FormatException">It is none of ours.</exception>
+        /// <exception cref="FormatException">The value is not a chunk reference.</exception>
         public static Pieces Parse(Bytes value) => value.ToString().Split(' ') is [var id, var bytes]
             ? new Pieces(Guid.Parse(id), int.Parse(bytes, CultureInfo.InvariantCulture))
             : throw new FormatException($"'{value}' is not a valid reference to the chunks of a grain state.");

@@ -9,8 +9,8 @@ using Orleans.Runtime;
 namespace Granary.Orleans.Streams;
 
 /// <summary>
-/// Reads a watch beside the grain's calls, and gives what it has read to the grain by a timer of the grain, whose callbacks are turns as calls are: one at a
-/// time, and none while a call is under way.
+/// Reads a watch in the background and delivers its updates through a grain timer. Timer callbacks are scheduled like grain calls: one at a
+/// time, and not while a call is in progress.
 /// </summary>
 internal sealed partial class GranaryStreamSubscription : IDisposable
 {
@@ -24,10 +24,10 @@ internal sealed partial class GranaryStreamSubscription : IDisposable
     private readonly IGrainTimer _timer;
     private readonly ILogger _logger;
 
-    // An activation is kept alive by callbacks alone: there is one each time that this has passed, also when there is nothing to tell.
+    // Only callbacks keep the activation alive, so the timer also fires at this interval when there is nothing to deliver.
     private readonly TimeSpan _quiet;
 
-    // What the timer's next callback is to tell, until it is told.
+    // The delivery that the timer's next callback makes. It stays set until it succeeds.
     private Func<Task>? _tell;
     private TaskCompletionSource _told = new();
     private TimeSpan _pause = FirstPause;
@@ -58,7 +58,7 @@ internal sealed partial class GranaryStreamSubscription : IDisposable
         await End();
     }
 
-    // On the grain's scheduler, so that nothing here has to be locked. The watch itself does its work elsewhere.
+    // Runs on the grain's scheduler, so it needs no locks. The watch itself runs elsewhere.
     private async Task Read(Func<CancellationToken, IAsyncEnumerable<WatchUpdate>> watch)
     {
         try
@@ -80,7 +80,7 @@ internal sealed partial class GranaryStreamSubscription : IDisposable
         }
         catch (Exception exception) when (exception is OperationCanceledException or ObjectDisposedException)
         {
-            // The subscription has ended, or the client, or the timer of an activation that ends: nobody wants to know more.
+            // The subscription, the client or the activation's timer was disposed of, so there is no subscriber left.
         }
     }
 
@@ -94,7 +94,7 @@ internal sealed partial class GranaryStreamSubscription : IDisposable
 
     private async Task Tell(CancellationToken cancellationToken)
     {
-        // It may have been on its way when the subscription was disposed of.
+        // The callback may already have been queued when the subscription was disposed of.
         if (_ending.IsCancellationRequested || _tell is not { } tell)
         {
             return;

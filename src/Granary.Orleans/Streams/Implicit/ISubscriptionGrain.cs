@@ -3,11 +3,13 @@ using Orleans.Concurrency;
 
 namespace Granary.Orleans.Streams.Implicit;
 
-/// <summary>Tells the grains of one type what changes below one prefix. There is one in a cluster.</summary>
+/// <summary>Delivers the changes under one prefix to the grains of one type. A cluster has one such grain per subscription.</summary>
 [Alias("Granary.Orleans.ISubscriptionGrain")]
 internal interface ISubscriptionGrain : IGrainWithStringKey
 {
-    /// <summary>Has it be at work. It goes on by itself until its silo ends, or the store refuses it. Does not wait for grains that are being told.</summary>
+    /// <summary>
+    /// Activates the grain, which then runs until its silo stops or the store rejects it. Does not wait for deliveries in progress.
+    /// </summary>
     [AlwaysInterleave]
     [Alias("Work")]
     Task Work();

@@ -6,9 +6,9 @@ using Orleans.Runtime;
 
 namespace Granary.Orleans.Streams.Implicit;
 
-/// <summary>That the grains of a type are told of what changes below a prefix.</summary>
-/// <param name="Type">The grains' type.</param>
-/// <param name="Prefix">What the keys begin with.</param>
+/// <summary>The subscription of a grain type to the changes under a prefix.</summary>
+/// <param name="Type">The grain type.</param>
+/// <param name="Prefix">The key prefix.</param>
 internal sealed record ImplicitSubscription(GrainType Type, string Prefix)
 {
     private const char Separator = '/';
@@ -16,10 +16,10 @@ internal sealed record ImplicitSubscription(GrainType Type, string Prefix)
     // A grain directory stores the key escaped, at up to nine bytes per character, and more than once in a request of 1.5 MiB.
     private const int MaxGrainKeyLength = 32 << 10;
 
-    // No grain type has it.
+    // This character occurs in no grain type.
     private const char EndOfType = '|';
 
-    /// <summary>The key of the grain that tells the others.</summary>
+    /// <summary>The key of the grain that delivers this subscription.</summary>
     public string Key => $"{Type}{EndOfType}{Prefix}";
 
     public static ImplicitSubscription Parse(string key)
@@ -28,11 +28,11 @@ internal sealed record ImplicitSubscription(GrainType Type, string Prefix)
         return new ImplicitSubscription(GrainType.Create(key[..end]), key[(end + 1)..]);
     }
 
-    /// <summary>Below what a service notes how far its grains were told.</summary>
+    /// <summary>Returns the prefix under which a service stores its subscription checkpoints.</summary>
     public static string Places(string serviceId) => $"orleans/{Uri.EscapeDataString(serviceId)}/subscriptions/";
 
-    /// <summary>All that classes ask for by their attributes.</summary>
-    /// <exception cref="InvalidOperationException">What one asks for cannot be.</exception>
+    /// <summary>Returns the subscriptions that the classes declare by attribute.</summary>
+    /// <exception cref="InvalidOperationException">A subscription is invalid.</exception>
     public static IReadOnlyList<ImplicitSubscription> Of(IEnumerable<Type> classes, GrainTypeResolver types, string serviceId)
     {
         var all = new List<ImplicitSubscription>();

@@ -10,8 +10,8 @@ using Orleans.Runtime;
 namespace Granary.Orleans.Streams.Implicit;
 
 /// <summary>
-/// Follows a prefix and tells each grain of the keys that name it; notes in the store how far it has told. A place is noted by a txn that asks whether it is as it
-/// was left, so of two that take themselves for the only one, one ends.
+/// Watches a prefix, delivers each change to the grain that its key maps to, and stores a checkpoint after each update. The checkpoint is
+/// written by compare-and-swap, so if there are ever two activations, one of them deactivates.
 /// </summary>
 [PreferLocalPlacement]
 internal sealed partial class SubscriptionGrain(IGranaryClient client, IOptions<ClusterOptions> cluster, ILogger<SubscriptionGrain> logger) : Grain, ISubscriptionGrain, IDisposable
@@ -27,7 +27,7 @@ internal sealed partial class SubscriptionGrain(IGranaryClient client, IOptions<
 
     private GranaryStreamSubscription? _following;
 
-    // At which revision the place was noted last; 0: never.
+    // The mod revision of the checkpoint key, or 0 if it does not exist yet.
     private long _notedAt;
 
     public Task Work() => Task.CompletedTask;
@@ -54,7 +54,7 @@ internal sealed partial class SubscriptionGrain(IGranaryClient client, IOptions<
 
     private void Follow(long fromRevision)
     {
-        // Progress is noted too: where nothing changes for long, what was last told is compacted one day.
+        // Progress is checkpointed too. Otherwise the checkpoint of an idle prefix would eventually be compacted.
         var options = new WatchOptions { StartRevision = fromRevision, ReturnPrevious = true, ReportProgress = true };
         var before = _following;
         _following = new GranaryStreamSubscription(
@@ -69,7 +69,7 @@ internal sealed partial class SubscriptionGrain(IGranaryClient client, IOptions<
             {
                 if (end is not CompactedException)
                 {
-                    // Whoever keeps it at work tries again.
+                    // SubscriptionKeeper activates the grain again.
                     LogEnded(logger, end, _subscription.Prefix);
                     DeactivateOnIdle();
                     return;
@@ -81,11 +81,12 @@ internal sealed partial class SubscriptionGrain(IGranaryClient client, IOptions<
         before?.Dispose();
     }
 
-    /// <summary>Tells what there is, since what has changed is not known any more.</summary>
-    /// <returns>The revision of what was told.</returns>
+    /// <summary>Delivers all current key-values, because the missed changes have been compacted.</summary>
+    /// <returns>The revision at which they were read.</returns>
     private async Task<long> TellAll()
     {
-        // All are in memory for that moment. A grain's need not be next to each other, and it knows by the order of their revisions what it has been told before.
+        // All key-values are loaded into memory: a grain's keys need not be adjacent, and they must be sorted by revision because grains
+        // detect duplicates by revision.
         var revision = await Now(CancellationToken.None);
         var pairs = new List<WatchEvent>();
         await foreach (var pair in client.EnumerateAsync(KeyRange.Prefix(_subscription.Prefix), revision))
@@ -126,7 +127,7 @@ internal sealed partial class SubscriptionGrain(IGranaryClient client, IOptions<
         }
     }
 
-    /// <summary>The events of each grain that they name.</summary>
+    /// <summary>Groups events by the grain that their keys map to.</summary>
     private Dictionary<string, List<WatchEvent>> OfGrains(IEnumerable<WatchEvent> events)
     {
         var ofGrains = new Dictionary<string, List<WatchEvent>>();
@@ -146,7 +147,7 @@ internal sealed partial class SubscriptionGrain(IGranaryClient client, IOptions<
         return ofGrains;
     }
 
-    /// <exception cref="InvalidOperationException">Another one has noted a place meanwhile; this one ends.</exception>
+    /// <exception cref="InvalidOperationException">Another activation has updated the checkpoint. This one deactivates.</exception>
     private async Task Note(long revision)
     {
         var noted = await client.Txn()
@@ -155,7 +156,7 @@ internal sealed partial class SubscriptionGrain(IGranaryClient client, IOptions<
             .CommitAsync();
         if (!noted.HasSucceeded)
         {
-            // Or it was this one itself, and the answer was lost.
+            // Or this activation wrote it, and the response was lost.
             DeactivateOnIdle();
             throw new InvalidOperationException($"Another activation updated the checkpoint of the subscription to '{_subscription.Prefix}'.");
         }

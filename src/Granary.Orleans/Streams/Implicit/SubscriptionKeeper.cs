@@ -7,7 +7,10 @@ using Orleans.Runtime;
 
 namespace Granary.Orleans.Streams.Implicit;
 
-/// <summary>Keeps what tells grains of their keys at work, on some silo: each silo calls all of them again and again, so that they move when one is gone.</summary>
+/// <summary>
+/// Keeps the subscription grains active. Every silo calls each of them periodically, so they are reactivated elsewhere when their silo
+/// fails.
+/// </summary>
 internal sealed partial class SubscriptionKeeper(
     IGrainFactory grains, IOptions<GrainTypeOptions> types, GrainTypeResolver resolver, IOptions<ClusterOptions> cluster, ILogger<SubscriptionKeeper> logger)
     : ILifecycleParticipant<ISiloLifecycle>, IDisposable
@@ -48,7 +51,7 @@ internal sealed partial class SubscriptionKeeper(
             }
             catch (Exception)
             {
-                // The silo ends.
+                // The silo is stopping.
             }
 
             await Task.Delay(Interval, _ending.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);

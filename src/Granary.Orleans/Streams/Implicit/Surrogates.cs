@@ -3,7 +3,7 @@ using Orleans;
 
 namespace Granary.Orleans.Streams.Implicit;
 
-/// <summary>How the client's <see cref="Bytes"/> go from silo to silo.</summary>
+/// <summary>The serialization surrogate of the client's <see cref="Bytes"/>.</summary>
 [GenerateSerializer, Alias("Granary.Orleans.Bytes")]
 internal struct BytesSurrogate
 {
@@ -11,7 +11,7 @@ internal struct BytesSurrogate
     public byte[] Content;
 }
 
-/// <summary>How a pair of the client goes from silo to silo.</summary>
+/// <summary>The serialization surrogate of the client's key-value.</summary>
 [GenerateSerializer, Alias("Granary.Orleans.KeyValue")]
 internal struct KeyValueSurrogate
 {
@@ -34,7 +34,7 @@ internal struct KeyValueSurrogate
     public long LeaseId;
 }
 
-/// <summary>How an event of the client goes from silo to silo.</summary>
+/// <summary>The serialization surrogate of the client's watch event.</summary>
 [GenerateSerializer, Alias("Granary.Orleans.WatchEvent")]
 internal struct WatchEventSurrogate
 {
