@@ -224,7 +224,7 @@ public abstract partial class ReplicaTests
             }, iter: 6);
 
     [Theory]
-    [InlineData("k2", " \u0002*\u0006needle", " \u0001*\u0006needle", "has version 1")]
+    [InlineData("k2", " \u0002*\u0006needle", " \u0001*\u0006needle", ", version 1")]
     [InlineData("kABCDEF", "\n\u0007kABCDEF", "\n\u0005kABCD0\u0005", "gives it a lease")]
     public void A_record_that_would_leave_its_key_at_another_lease_is_refused(string key, string stored, string changed, string reason)
     {

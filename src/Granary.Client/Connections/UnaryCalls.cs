@@ -29,7 +29,7 @@ internal sealed class UnaryCalls(HttpMessageInvoker http, Uri address, TimeSpan 
     /// <param name="request">With what.</param>
     /// <param name="headers">Sent with it.</param>
     /// <param name="timeout">How long it may take.</param>
-    /// <param name="cancellationToken">Gives up.</param>
+    /// <param name="cancellationToken">A token that cancels the operation.</param>
     /// <exception cref="RpcException">There is no answer, or it is an error. If the wire has failed, the status has the exception.</exception>
     public async Task<TResponse> Call<TRequest, TResponse>(
         UnaryMethod<TRequest, TResponse> method, TRequest request, Metadata headers, TimeSpan timeout, CancellationToken cancellationToken)

@@ -88,7 +88,7 @@ public sealed class RangeEvaluation : IDisposable
     /// <summary>The whole answer in one go. Its header names the state's revision.</summary>
     /// <param name="request">What to read.</param>
     /// <param name="view">The state.</param>
-    /// <param name="cancellationToken">Gives up.</param>
+    /// <param name="cancellationToken">A token that cancels the operation.</param>
     /// <param name="onBytes">Told from time to time how many bytes more have been read; may give up by throwing.</param>
     public static RangeResponse Run(RangeRequest request, IKeyspaceView view, CancellationToken cancellationToken, Action<long>? onBytes = null)
     {

@@ -57,7 +57,7 @@ public sealed class ReplicaCheck
 
     /// <param name="store">The store; nothing is written.</param>
     /// <param name="progress">Told of the entries that were looked at since it was told last.</param>
-    /// <param name="cancellationToken">Gives up.</param>
+    /// <param name="cancellationToken">A token that cancels the operation.</param>
     /// <exception cref="InvalidDataException">The state itself cannot be read.</exception>
     public static ReplicaCheck Run(IStore store, Action<long>? progress, CancellationToken cancellationToken)
     {

@@ -54,7 +54,7 @@ public sealed class CopyLoad : IDisposable
     /// <param name="alarms">Alarms that are up.</param>
     /// <param name="authRevision">The revision of users and roles, though there are none.</param>
     /// <param name="begin">Begins to show progress, of so many bytes.</param>
-    /// <param name="cancellationToken">Gives up; the store stays unfinished.</param>
+    /// <param name="cancellationToken">A token that cancels the operation; the store stays unfinished.</param>
     public RestoredCounts Complete(
         long revision,
         IReadOnlyDictionary<long, long> leases,

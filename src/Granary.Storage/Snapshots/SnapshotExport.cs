@@ -54,7 +54,7 @@ public sealed class SnapshotExport : IDisposable
     /// <param name="view">The state; not needed any more when this returns.</param>
     /// <param name="member">Who is named as the member.</param>
     /// <param name="space">Where temporary files may be, as large as the data.</param>
-    /// <param name="cancellationToken">Gives up.</param>
+    /// <param name="cancellationToken">A token that cancels the operation.</param>
     /// <exception cref="InvalidDataException">The state contradicts itself.</exception>
     public static Task<SnapshotExport> Gather(
         ReplicaView view, SnapshotMember member, TemporarySpace space, CancellationToken cancellationToken) =>

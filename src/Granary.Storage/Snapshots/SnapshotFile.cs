@@ -62,7 +62,7 @@ public sealed class SnapshotFile : IDisposable
     /// <summary>Reads the whole file and compares its SHA-256 with the one at its end.</summary>
     /// <param name="path">The file.</param>
     /// <param name="progress">Told of the bytes that were read since it was told last.</param>
-    /// <param name="cancellationToken">Gives up.</param>
+    /// <param name="cancellationToken">A token that cancels the operation.</param>
     /// <exception cref="SnapshotRefusedException">It does not match, or there is none.</exception>
     public static void VerifyHash(string path, Action<long>? progress, CancellationToken cancellationToken)
     {

@@ -27,7 +27,7 @@ public sealed class SnapshotLoad
     /// <param name="bump">How much greater than the source's the revision is to be; unless it is 0 everything before is compacted.</param>
     /// <param name="authOff">Whether authentication is off from now on, though it is on in the source.</param>
     /// <param name="progress">Told of the bytes of records loaded since it was told last.</param>
-    /// <param name="cancellationToken">Gives up; the store stays unfinished.</param>
+    /// <param name="cancellationToken">A token that cancels the operation; the store stays unfinished.</param>
     /// <exception cref="BoltDamagedException">The file is not what it must be.</exception>
     /// <exception cref="SnapshotRefusedException">There is no revision so great.</exception>
     public static RestoredCounts Run(SnapshotFile source, IStore store, ulong bump, bool authOff, Action<long>? progress, CancellationToken cancellationToken)

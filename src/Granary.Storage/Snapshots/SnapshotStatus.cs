@@ -13,7 +13,7 @@ public sealed record SnapshotStatus(uint Hash, long Revision, long TotalKeys, lo
 {
     /// <param name="file">The snapshot.</param>
     /// <param name="progress">Told of the bytes of records read since it was told last.</param>
-    /// <param name="cancellationToken">Gives up.</param>
+    /// <param name="cancellationToken">A token that cancels the operation.</param>
     /// <exception cref="BoltDamagedException">It is not what it must be.</exception>
     public static SnapshotStatus Read(SnapshotFile file, Action<long>? progress, CancellationToken cancellationToken)
     {

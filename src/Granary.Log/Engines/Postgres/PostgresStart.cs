@@ -43,7 +43,7 @@ public static partial class PostgresStart
     /// <param name="store">What it has is replaced, where it begins anew.</param>
     /// <param name="anew"><see cref="CatchUp"/> has told that the log does not go on from where the store is.</param>
     /// <param name="logger">Is told how far it is.</param>
-    /// <param name="cancellationToken">Gives up.</param>
+    /// <param name="cancellationToken">A token that cancels the operation.</param>
     /// <exception cref="PostgresUnusableException">The snapshot cannot be used, or the store is not of this log.</exception>
     public static void Seed(PostgresDatabase database, IStore store, bool anew, ILogger logger, CancellationToken cancellationToken) => database.WhenReachable(
         session =>

@@ -23,7 +23,7 @@ internal sealed class OrderedRecords : IDisposable
     /// <param name="compactedRevision">What cannot be read there or later is left out.</param>
     /// <param name="space">Where temporary files may be.</param>
     /// <param name="memory">How much memory to take.</param>
-    /// <param name="cancellationToken">Gives up.</param>
+    /// <param name="cancellationToken">A token that cancels the operation.</param>
     public static async Task<OrderedRecords> Gather(
         IStoreSnapshot snapshot, long compactedRevision, TemporarySpace space, OrderingMemory memory, CancellationToken cancellationToken)
     {
