@@ -13,6 +13,9 @@ internal static class ProductVersion
 
     public const string EtcdStorage = "3.6.0";
 
+    /// <summary>A Status call with this metadata key receives Granary's version under the same key in its trailers.</summary>
+    public const string MetadataKey = "granary-version";
+
     public static string Granary { get; } =
         typeof(ProductVersion).Assembly.GetCustomAttribute<AssemblyInformationalVersionAttribute>()!.InformationalVersion.Split('+')[0];
 }

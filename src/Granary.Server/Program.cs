@@ -1,4 +1,4 @@
-using Granary.Server.Configuration;
+using Granary.Server.Commands;
 using Granary.Server.Hosting;
 using Granary.Storage.Stores.Rocks;
 
@@ -12,7 +12,6 @@ NativeHeap.Share();
 ProcessUmask.Restrict();
 if (CommandLine.Serves(args))
 {
-    ManagedHeap.MakeRoom(args);
     SiloTypes.BeginLoading();
 }
 

@@ -102,7 +102,7 @@ public sealed class FailedLogTests
         Assert.Equal(ExitCode, await server.Ended("its log failed", Stop));
         Assert.Contains("RAFT NO LEADER", await health, StringComparison.Ordinal);
         var line = server.Log.Split('\n').Single(line => line.StartsWith("granary: ", StringComparison.Ordinal));
-        Assert.Contains("nothing could be written any more", line, StringComparison.Ordinal);
+        Assert.Contains("writes are no longer possible", line, StringComparison.Ordinal);
         Assert.Contains(cause, line, StringComparison.Ordinal);
     }
 

@@ -1,37 +1,32 @@
-using System.Net.Sockets;
-
 namespace Granary.Cluster.Tests;
 
-/// <summary>The server's process begins with room for requests in flight, and is otherwise what was started.</summary>
+/// <summary>The native server embeds its generation 0 budget, and the environment overrides it.</summary>
 [Trait(Tier.Name, Tier.Native)]
 public sealed class ManagedHeapTests
 {
-    private const string Setting = "DOTNET_GCgen0size";
-
     private static CancellationToken Stop => TestContext.Current.CancellationToken;
 
-    [Theory]
-    [InlineData(null, "1000000")]
-    [InlineData("2000000", "2000000")]
-    public async Task It_is_the_same_process_with_the_same_arguments(string? given, string expected)
+    [Fact]
+    public async Task The_environment_sets_the_budget() => Assert.Contains($"budget is {32 << 20} bytes", await LogOfStart("2000000"), StringComparison.Ordinal);
+
+    [Fact]
+    public async Task The_native_server_has_a_budget_of_16_MiB()
     {
-        await using var server = Server.NotStarted(Product.Granary, "--engine=memory", "--initial-cluster-token= ä ");
-        if (given is not null)
+        // On the runtime, the default depends on the CPU's caches.
+        var isNative = !File.Exists(GranaryProgram.UnderTest + ".dll");
+        Assert.Matches(isNative ? $"budget is {16 << 20} bytes" : @"budget is \d+ bytes", await LogOfStart(gen0Size: null));
+    }
+
+    private static async Task<string> LogOfStart(string? gen0Size)
+    {
+        await using var server = Server.NotStarted(Product.Granary, "--engine=memory", "--log-level=debug");
+        if (gen0Size is not null)
         {
-            server.Variables[Setting] = given;
+            server.Variables["DOTNET_GCgen0size"] = gen0Size;
         }
 
         await server.StartAgain(Stop);
-        Assert.Single(Strings("environ"), $"{Setting}={expected}");
-        var arguments = Strings("cmdline");
-        Assert.Equal([GranaryProgram.UnderTest, "serve"], arguments[..2]);
-        Assert.Contains("--initial-cluster-token= ä ", arguments);
-        Assert.Equal("granary\n", File.ReadAllText($"/proc/{server.ProcessId}/comm"));
-
-        // Tools that look into the process find it.
-        using var tool = new Socket(AddressFamily.Unix, SocketType.Stream, ProtocolType.Unspecified);
-        await tool.ConnectAsync(new UnixDomainSocketEndPoint(Directory.GetFiles(Path.GetTempPath(), $"dotnet-diagnostic-{server.ProcessId}-*-socket").MaxBy(File.GetLastWriteTimeUtc)!), Stop);
-
-        string[] Strings(string file) => File.ReadAllText($"/proc/{server.ProcessId}/{file}").Split('\0');
+        await Eventually.Holds("the start is logged", () => Task.FromResult(server.Log.Contains("ready to serve", StringComparison.Ordinal)), TimeSpan.FromSeconds(60), Stop);
+        return server.Log;
     }
 }

@@ -37,7 +37,7 @@ public sealed class CommandTests : IDisposable
 
     [Theory]
     [InlineData("--no-such-flag=1", 2, "no-such-flag")]
-    [InlineData("--max-txn-ops=many", 1, "--max-txn-ops: \"many\" is not a number from 0 on")]
+    [InlineData("--max-txn-ops=many", 1, "--max-txn-ops: \"many\" is not a non-negative number")]
     [InlineData("--engine=paper", 1, "--engine: \"paper\" is none of embedded, postgres, memory")]
     [InlineData("--engine=memory --engine=paper", 1, "--engine: \"paper\" is none of embedded, postgres, memory")]
     [InlineData("--compaction-sleep-interval=10", 1, "--compaction-sleep-interval: \"10\" is not a duration")]

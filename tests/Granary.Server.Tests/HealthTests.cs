@@ -29,7 +29,7 @@ public sealed class HealthTests
         await Assert.ThrowsAsync<HttpRequestException>(() => PlainHttp.Get(address + "/readyz", Stop));
         var status = await Tool.Granary(Stop, "status", "--endpoint", address);
         Assert.Equal(1, status.ExitCode);
-        Assert.Contains("does not answer", status.Error, StringComparison.Ordinal);
+        Assert.Contains("does not respond", status.Error, StringComparison.Ordinal);
     }
 
     [Fact]
@@ -68,7 +68,7 @@ public sealed class HealthTests
         });
         await Assert.ThrowsAsync<RpcException>(async () => await server.Kv.PutAsync(new PutRequest { Key = ByteString.CopyFromUtf8("a") }, cancellationToken: Stop));
         await server.Services.GetRequiredService<ICommitLog>().Failed.WaitAsync(Stop);
-        await MustSay(server, ready: "linearizable_read", health: "RAFT NO LEADER", status: "was cut");
+        await MustSay(server, ready: "linearizable_read", health: "RAFT NO LEADER", status: "was truncated");
     }
 
     [Fact]

@@ -188,7 +188,7 @@ public sealed class InClusterTests
     }
 
     [Theory]
-    [InlineData("no-such-flag", "1", "'no-such-flag' is not a setting: granary --help lists the flags, whose names are those without the dashes")]
+    [InlineData("no-such-flag", "1", "'no-such-flag' is not a setting; settings have the names that granary serve --help lists, without the dashes")]
     [InlineData("auto-compaction-mode", "never", "--auto-compaction-mode")]
     public async Task A_setting_that_cannot_be_used_is_named(string name, string value, string message)
     {

@@ -101,7 +101,7 @@ public sealed class SettingValueTests : IDisposable
     [InlineData("data-dir: a: b", "line 81: this is not valid YAML")]
     [InlineData("cors: [a, b", "line 81: this is not valid YAML")]
     [InlineData("quota-backend-bytes: 8 gallons", "is not a size")]
-    [InlineData("max-txn-ops: 1.5", "is not a number")]
+    [InlineData("max-txn-ops: 1.5", "is not a non-negative number")]
     [InlineData("grpc-keepalive-interval: 99999999999999h", "is not a duration")]
     [InlineData("client-transport-security:\n  ca-file: ca.pem", "it is now called trusted-ca-file")]
     public void An_error_names_its_line_or_its_setting(string yaml, string problem) => Assert.Contains(

@@ -88,8 +88,8 @@ public sealed partial class SettingsTests : IDisposable
             .Where(cells => cells.Length > 3)
             .SelectMany(cells => ReferredFlag().Matches(cells[1]).Select(match => (Name: match.Groups[1].Value, Fate: cells[2].Trim())))
             .ToList();
-        var actual = OfThePrograms.Select(name => (name, "taken"))
-            .Concat(Flags.Effective.Where(flag => !flag.IsOwn).Select(flag => (flag.Name, "taken")))
+        var actual = OfThePrograms.Select(name => (name, "supported"))
+            .Concat(Flags.Effective.Where(flag => !flag.IsOwn).Select(flag => (flag.Name, "supported")))
             .Concat(EtcdFlags.All.Select(flag => (flag.Name, (flag.Objection ?? flag.ObjectionAlone) is null ? "ignored" : "refused")));
         Assert.Equal(actual.Order(), reference.Order());
     }
@@ -100,8 +100,8 @@ public sealed partial class SettingsTests : IDisposable
     [InlineData("initial-cluster-state", "other", "neither new nor existing")]
     [InlineData("force-new-cluster", "true", "granary snapshot restore")]
     [InlineData("force-new-cluster", "perhaps", "neither true nor false")]
-    [InlineData("discovery", "https://discovery.etcd.io/1", "who the members of the cluster are")]
-    [InlineData("discovery-srv", "example.com", "who the members of the cluster are")]
+    [InlineData("discovery", "https://discovery.etcd.io/1", "requests member discovery")]
+    [InlineData("discovery-srv", "example.com", "requests member discovery")]
     [InlineData("proxy", "on", "asks for a proxy")]
     [InlineData("enable-v2", "true", "version 2")]
     [InlineData("experimental-enable-v2v3", "/v2", "version 2")]
@@ -235,10 +235,10 @@ public sealed partial class SettingsTests : IDisposable
     }
 
     [Theory]
-    [InlineData("listen-metrics-urls: https://127.0.0.1:1\nclient-transport-security:\n  cert-file: server.crt", "--cert-file and --key-file belong together")]
+    [InlineData("listen-metrics-urls: https://127.0.0.1:1\nclient-transport-security:\n  cert-file: server.crt", "--cert-file and --key-file must be set together")]
     [InlineData("peer-transport-security:\n  tls: true", "there is no setting \"peer-tls\"")]
     [InlineData("client-transport-security:\n  tls: true", "there is no setting \"tls\"")]
-    [InlineData("discovery-config:\n  endpoints: [http://10.0.0.1:2379]", "discovery-config.endpoints: asks others")]
+    [InlineData("discovery-config:\n  endpoints: [http://10.0.0.1:2379]", "discovery-config.endpoints: requests member discovery")]
     [InlineData("discovery-configuration: x", "there is no setting \"discovery-configuration\"")]
     public void A_section_of_a_file_that_asks_for_another_system_is_refused(string yaml, string reason) =>
         Assert.Contains(reason, Assert.Throws<SettingsException>(() => ReadFile(yaml)).Message, StringComparison.Ordinal);
@@ -305,7 +305,7 @@ public sealed partial class SettingsTests : IDisposable
     [InlineData("name: one\ndata-dir: *other", "line 2: there is no anchor &other")]
     [InlineData("name: !env HOST", "line 1: the tag !env has no meaning here")]
     [InlineData("name: \"\\Uffffffff\"", "line 1: ")]
-    [InlineData("[a]: b", "line 1: a setting's name is a text")]
+    [InlineData("[a]: b", "line 1: a setting's name must be a string")]
     [InlineData("name: one\n---\nname: two", "line 2: ")]
     [InlineData("name: [[[[[[[[[[[[[[[[[[[[[[[[[[[[[[[[[]]]]]]]]]]]]]]]]]]]]]]]]]]]]]]]]]", "line 1: this is nested too deeply")]
     public void A_file_that_is_no_list_of_settings_is_refused(string yaml, string reason) =>

@@ -26,7 +26,7 @@ public sealed class StatusCommandTests
         using var json = JsonDocument.Parse(status.Output);
         Assert.True(json.RootElement.GetProperty("healthy").GetBoolean());
         Assert.Equal(1, json.RootElement.GetProperty("revision").GetInt64());
-        Assert.Contains("well", (await Tool.Granary(Stop, "status", "--endpoint", server.Endpoint)).Output, StringComparison.Ordinal);
+        Assert.Contains(" healthy ", (await Tool.Granary(Stop, "status", "--endpoint", server.Endpoint)).Output, StringComparison.Ordinal);
 
         await new Maintenance.MaintenanceClient(server.Channel).AlarmAsync(
             new AlarmRequest { Action = AlarmRequest.Types.AlarmAction.Activate, MemberID = 1, Alarm = AlarmType.Nospace }, cancellationToken: Stop);
@@ -40,7 +40,51 @@ public sealed class StatusCommandTests
     {
         var status = await Tool.Granary(Stop, "status", "--endpoint", "127.0.0.1:1");
         Assert.Equal((1, ""), (status.ExitCode, status.Output));
-        Assert.Contains("does not answer", Assert.Single(status.Error.Split('\n', StringSplitOptions.RemoveEmptyEntries)), StringComparison.Ordinal);
+        Assert.Contains("does not respond", Assert.Single(status.Error.Split('\n', StringSplitOptions.RemoveEmptyEntries)), StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task Status_reports_every_endpoint_of_etcdctl_with_its_version_although_one_is_down()
+    {
+        await using var server = await InProcessServer.Start(Stop);
+        var down = $"127.0.0.1:{LoopbackPorts.Take()}";
+        (string, string)[] environment = [("ETCDCTL_ENDPOINTS", $"{down}, {server.Address}")];
+        var status = await Tool.End(Tool.StartGranary(environment, ["status", "--json"]), Stop);
+        Assert.Equal(1, status.ExitCode);
+        Assert.Contains($"{down} does not respond", status.Error, StringComparison.Ordinal);
+        using var json = JsonDocument.Parse(status.Output);
+        Assert.Equal(ProductVersion.Granary, json.RootElement.GetProperty("granaryVersion").GetString());
+
+        // The flag wins, and then etcdctl's user is not sent: this server would reject a login.
+        status = await Tool.End(Tool.StartGranary([.. environment, ("ETCDCTL_USER", "ann:secret")], ["status", "--endpoints", server.Address]), Stop);
+        Assert.True(status.ExitCode == 0, status.All);
+        Assert.Matches($"Granary version.* {ProductVersion.Granary}", status.Output);
+    }
+
+    [Fact]
+    public async Task The_log_names_the_chosen_port_and_the_console_to_which_a_browser_is_redirected()
+    {
+        using var process = Tool.StartGranary(["--engine=memory", "--listen-client-urls=http://127.0.0.1:0", "--advertise-client-urls=http://127.0.0.1:0"]);
+        try
+        {
+            var log = "";
+            while (!log.Contains("ready to serve", StringComparison.Ordinal))
+            {
+                log += (await process.StandardError.ReadLineAsync(Stop).AsTask().WaitAsync(Generous, Stop) ?? throw new InvalidOperationException(log)) + "\n";
+            }
+
+            var address = log.Split("serving client requests on ")[1].Split('\n')[0];
+            Assert.Contains($"serving the console on {address}/console/\n", log, StringComparison.Ordinal);
+            using var http = new HttpClient();
+            Assert.Equal(HttpStatusCode.NotFound, (await http.GetAsync(address, Stop)).StatusCode);
+            http.DefaultRequestHeaders.Accept.ParseAdd("text/html,*/*;q=0.8");
+            using var page = await http.GetAsync(address, Stop);
+            Assert.Equal((HttpStatusCode.OK, $"{address}/console/"), (page.StatusCode, page.RequestMessage!.RequestUri!.AbsoluteUri));
+        }
+        finally
+        {
+            process.Kill();
+        }
     }
 
     [Theory]

@@ -43,7 +43,7 @@ public sealed class CrashTests : SnapshotTest
         await using var target = Server.NotStarted(Product.Granary);
         var run = await Tool.Granary(Stop, "import", "--from", proxy.Endpoint, "--data-dir", target.DataDirectory, "--as-snapshot");
         MustSucceed(run);
-        Assert.Contains("beginning anew", run.Error, StringComparison.Ordinal);
+        Assert.Contains("starts again", run.Error, StringComparison.Ordinal);
         await target.StartAgain(Stop);
         await MustBeAlike(source, target, 0);
     }
@@ -104,7 +104,7 @@ public sealed class CrashTests : SnapshotTest
         {
             var refused = await Tool.Granary(Stop, "serve", "--data-dir", unfinished, "--listen-client-urls", target.Address, "--advertise-client-urls", target.Address);
             Assert.Equal(1, refused.ExitCode);
-            Assert.Contains("interrupted restore", refused.Error, StringComparison.Ordinal);
+            Assert.Contains("restore or import that is running or was interrupted", refused.Error, StringComparison.Ordinal);
             Assert.Equal(1, (await Tool.Granary(Stop, "check", unfinished)).ExitCode);
             var left = Directory.Exists(Path.Combine(unfinished, "store")) || File.Exists(Path.Combine(unfinished, "snapshot.db"));
             var again = await Tool.Granary(Stop, arguments);

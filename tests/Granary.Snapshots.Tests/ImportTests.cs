@@ -73,7 +73,7 @@ public sealed class ImportTests : SnapshotTest
         }
 
         await using var cutting = new CuttingProxy(source.Endpoint, whole.Sent / 11, cuts: 10);
-        await using (var target = await Imported(cutting.Endpoint, "going on where it was"))
+        await using (var target = await Imported(cutting.Endpoint, "; resuming"))
         {
             await MustBeAlike(source, target, compacted);
         }
@@ -106,7 +106,7 @@ public sealed class ImportTests : SnapshotTest
             compacted = compactsWhatWasNotFetched ? (await All(source)).Header.Revision - 10 : before;
             await Compact(source, compacted);
         });
-        await using var target = await Imported(proxy.Endpoint, compactsWhatWasNotFetched ? "beginning anew" : "going on where it was");
+        await using var target = await Imported(proxy.Endpoint, compactsWhatWasNotFetched ? "starts again" : "; resuming");
         await MustBeAlike(source, target, compacted, compacted, compacted + 5);
     }
 
@@ -124,7 +124,7 @@ public sealed class ImportTests : SnapshotTest
         }
 
         await using var proxy = new CuttingProxy(source.Endpoint, 1_000_000, cuts: 3);
-        await using (var target = await Imported(proxy.Endpoint, "fetching keys and changes instead"))
+        await using (var target = await Imported(proxy.Endpoint, "keys and changes are fetched instead"))
         {
             await MustBeAlike(source, target, 0, 10_000);
         }
@@ -151,7 +151,7 @@ public sealed class ImportTests : SnapshotTest
             }
         });
         await using var proxy = new CuttingProxy(source.Endpoint, 1_000_000, cuts: 3);
-        await using var target = await Imported(proxy.Endpoint, "going on where it was");
+        await using var target = await Imported(proxy.Endpoint, "; resuming");
         await done.CancelAsync();
         await writing;
 

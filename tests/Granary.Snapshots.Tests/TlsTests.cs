@@ -91,7 +91,7 @@ public sealed class TlsTests : SnapshotTest
             connection.Close(timeout: 0);
         }
 
-        Assert.Contains("name it https://", (await import).Error, StringComparison.Ordinal);
+        Assert.Contains("write https://", (await import).Error, StringComparison.Ordinal);
     }
 
     [Fact]

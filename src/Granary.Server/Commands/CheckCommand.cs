@@ -20,7 +20,7 @@ internal static class CheckCommand
     {
         var directory = new Argument<string>("DIR") { Description = "The data directory." };
         var command = new Command(
-            "check", "Verify a data directory offline: checksums of log and store, and that keys, history, events and leases agree. Changes nothing; exit code 1 on damage.")
+            "check", "Verify a data directory offline: the checksums of the log and the store, and the consistency of keys, history, events and leases. Changes nothing. The exit code is 1 if it is damaged.")
         {
             directory,
         };
@@ -41,7 +41,7 @@ internal static class CheckCommand
 
         if (!Directory.Exists(directory.Store))
         {
-            throw new SettingsException($"{path} is no data directory of Granary: it has no store");
+            throw new SettingsException($"{path} is not a Granary data directory: it has no store");
         }
 
         var check = await ConsoleProgress.Run(progress => Task.Run(() => CheckStore(directory, progress, cancellationToken), cancellationToken));
@@ -54,17 +54,17 @@ internal static class CheckCommand
         if (check.Found > 0)
         {
             await Console.Error.WriteLineAsync(
-                $"granary: {directory.Path} is damaged: {check.Found} contradictions. Keep a copy of it, then restore a snapshot into a new directory.");
+                $"granary: {directory.Path} is damaged: {check.Found} inconsistencies. Keep a copy of it, then restore a snapshot into a new directory.");
             return Damaged;
         }
 
         Console.WriteLine($"{directory.Path} is consistent at revision {check.State.Revision}");
         Console.WriteLine(
-            directory.SharesLog ? "log: in PostgreSQL, which is not looked at"
+            directory.SharesLog ? "log: in PostgreSQL, not checked"
             : log is null ? "log: none yet"
-            : $"log: records {log.FirstIndex} to {log.LastIndex}, {log.Replayed} of them behind the store");
+            : $"log: records {log.FirstIndex} to {log.LastIndex}, {log.Replayed} of them not yet applied to the store");
         Console.WriteLine(
-            $"store: record {check.State.AppliedIndex}, {check.Keys} keys, {check.Superseded} superseded pairs, {check.Events} events, {check.Leases} leases");
+            $"store: record {check.State.AppliedIndex}, {check.Keys} keys, {check.Superseded} superseded versions, {check.Events} events, {check.Leases} leases");
         return 0;
     }
 

@@ -29,7 +29,7 @@ internal static class CommandErrors
         }
         catch (BoltDamagedException exception)
         {
-            await Console.Error.WriteLineAsync($"granary: the snapshot is damaged: {exception.Message}; nothing was changed, take another copy of it");
+            await Console.Error.WriteLineAsync($"granary: the snapshot is damaged: {exception.Message}; nothing was changed. Use another copy of it");
             return Failed;
         }
         catch (RpcException exception)

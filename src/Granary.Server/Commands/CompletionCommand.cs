@@ -2,7 +2,7 @@ using System.CommandLine;
 
 namespace Granary.Server.Commands;
 
-/// <summary><c>granary completion</c>: what a shell runs so that it completes commands and flags. The command itself knows them.</summary>
+/// <summary><c>granary completion</c>: prints a shell script that asks the program for completions.</summary>
 internal static class CompletionCommand
 {
     private const string Bash = """
@@ -30,7 +30,7 @@ internal static class CompletionCommand
     {
         var shell = new Argument<string>("SHELL") { Description = "bash, zsh or fish." };
         shell.AcceptOnlyFromAmong("bash", "zsh", "fish");
-        var command = new Command("completion", "Print what makes a shell complete granary's commands and flags: source <(granary completion bash)") { shell };
+        var command = new Command("completion", "Print a script that completes commands and flags in a shell. Load it with: source <(granary completion bash)") { shell };
         command.SetAction(parsed => Console.WriteLine(parsed.GetValue(shell) switch { "bash" => Bash, "zsh" => Zsh, _ => Fish }));
         return command;
     }

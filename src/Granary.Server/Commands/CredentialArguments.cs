@@ -3,21 +3,21 @@ using Granary.Server.Import;
 
 namespace Granary.Server.Commands;
 
-/// <summary>The options of a command by which it proves to a server who it is, and by which it knows the server.</summary>
-/// <param name="whom">The server, as its help names it.</param>
-/// <param name="prefix">Of the options' names, where a command speaks with two servers.</param>
-internal sealed class CredentialArguments(string whom, string prefix = "")
+/// <summary>The options with which a command authenticates to a server and verifies its certificate.</summary>
+/// <param name="server">How the help refers to the server.</param>
+/// <param name="prefix">A prefix for the option names, for a command that connects to two servers.</param>
+internal sealed class CredentialArguments(string server, string prefix = "")
 {
-    private readonly Option<string> _user = new($"--{prefix}user") { Description = $"User of {whom}, when it asks for one.", HelpName = "NAME:PASSWORD" };
+    private readonly Option<string> _user = new($"--{prefix}user") { Description = $"User and password, if {server} has authentication enabled.", HelpName = "NAME:PASSWORD" };
 
     private readonly Option<string> _authority = new($"--{prefix}cacert")
     {
-        Description = $"Certificates to trust at {whom}, PEM. [default: the system's]",
+        Description = $"CA certificates that verify {server}, in PEM. [default: the system's]",
         HelpName = "FILE",
     };
 
-    private readonly Option<string> _certificate = new($"--{prefix}cert") { Description = $"Certificate to show {whom}, PEM.", HelpName = "FILE" };
-    private readonly Option<string> _key = new($"--{prefix}key") { Description = "Its key, PEM. [default: in the certificate's file]", HelpName = "FILE" };
+    private readonly Option<string> _certificate = new($"--{prefix}cert") { Description = $"Client certificate to present to {server}, in PEM.", HelpName = "FILE" };
+    private readonly Option<string> _key = new($"--{prefix}key") { Description = "Private key of the client certificate, in PEM. [default: the certificate's file]", HelpName = "FILE" };
 
     public void AddTo(Command command)
     {

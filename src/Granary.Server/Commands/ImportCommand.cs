@@ -4,7 +4,7 @@ using Granary.Server.Import;
 
 namespace Granary.Server.Commands;
 
-/// <summary><c>granary import</c>: moves in from a running etcd.</summary>
+/// <summary><c>granary import</c>: copies the data of a running etcd.</summary>
 internal static class ImportCommand
 {
     public static Command Create()
@@ -12,29 +12,29 @@ internal static class ImportCommand
         var from = new Option<string>("--from") { Description = "The etcd to copy: HOST:PORT or a URL.", HelpName = "ENDPOINT", Required = true };
         var directory = new Option<string>("--data-dir")
         {
-            Description = "Make this data directory of it, exactly: revisions, history, leases, users and roles. It must not exist, or be empty. Where the source asks for a user, it must be root.",
+            Description = "Create an exact copy in this new or empty data directory, with revisions, history, leases, users and roles. If the source has authentication enabled, the user must be root.",
             HelpName = "DIR",
         };
         var to = new Option<string>("--to")
         {
-            Description = "Copy keys, values and leases into this running server, then follow until interrupted. Revisions and history are the target's own.",
+            Description = "Copy keys, values and leases into this running server, then mirror changes until interrupted. Revisions and history are not preserved.",
             HelpName = "ENDPOINT",
         };
-        var once = new Option<bool>("--once") { Description = "With --to: copy, and do not follow." };
-        var delete = new Option<bool>("--delete") { Description = "With --to: also delete what only the target has." };
+        var once = new Option<bool>("--once") { Description = "With --to: exit after the initial copy." };
+        var delete = new Option<bool>("--delete") { Description = "With --to: also delete keys that exist only in the target." };
         var credentials = new CredentialArguments("the source");
         var targetCredentials = new CredentialArguments("the target", "to-");
         var asSnapshot = new Option<bool>("--as-snapshot")
         {
-            Description = "With --data-dir: fetch a snapshot and nothing else, as is done anyway when there are users. It is never continued: when the connection "
-                + "breaks, all begins anew.",
+            Description = "With --data-dir: copy through a snapshot, which is the default when the source has users. "
+                + "A snapshot download cannot resume after a lost connection, and starts again.",
         };
         var authDisabled = new Option<bool>("--auth-disabled")
         {
-            Description = "With --data-dir: turn authentication off in what is copied: users and roles stay, and everybody may do everything until it is turned on again.",
+            Description = "With --data-dir: disable authentication in the copy. Users and roles are kept, but every client has full access until it is enabled again.",
         };
         var command = new Command(
-            "import", "Copy a running etcd, into a new data directory or into a running server. Interrupted, run it again: what is there already is not sent twice.")
+            "import", "Copy a running etcd into a new data directory or a running server. After an interruption, run it again to resume.")
         {
             from, directory, to, once, delete, asSnapshot, authDisabled,
         };

@@ -40,18 +40,18 @@ internal sealed record Restore(string File, bool SkipHashCheck, bool AuthDisable
         if (restored.Users > 0)
         {
             Console.Error.WriteLine(restored.IsAuthEnabled
-                ? "granary: authentication is on: its users log in with the passwords that they had"
-                : "granary: authentication is off: everybody may do everything until `etcdctl auth enable`");
+                ? "granary: authentication is on: users keep their passwords"
+                : "granary: authentication is off: every client has full access until `etcdctl auth enable`");
         }
 
         if (restored.Alarms > 0)
         {
-            Console.Error.WriteLine($"granary: {restored.Alarms} alarms are up, as they were: `etcdctl alarm list` names them, `etcdctl alarm disarm` ends them");
+            Console.Error.WriteLine($"granary: {restored.Alarms} alarms are still active: `etcdctl alarm list` shows them, and `etcdctl alarm disarm` clears them");
         }
 
         if (restored.Gaps > 0)
         {
-            Console.Error.WriteLine($"granary: before {restored.Gaps} changes the file lacks the pair that was there; as of then the key reads as absent");
+            Console.Error.WriteLine($"granary: the file lacks the previous version for {restored.Gaps} changes; a read before such a change finds no key");
         }
 
         Console.Error.WriteLine($"granary: serve it with: granary serve --data-dir {directory}");

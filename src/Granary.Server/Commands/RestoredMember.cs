@@ -15,22 +15,22 @@ internal sealed class RestoredMember
     private readonly Option<string> _name = new("--name") { Description = "Name of the member, for `granary serve --name`.", HelpName = "NAME", DefaultValueFactory = static _ => DefaultName };
     private readonly Option<string> _cluster = new("--initial-cluster")
     {
-        Description = "NAME=URL of the one member that there is.",
+        Description = "The restored member. Only one is allowed.",
         HelpName = "NAME=URL,...",
         DefaultValueFactory = static _ => $"{DefaultName}={DefaultUrl}",
     };
 
     private readonly Option<string> _urls = new("--initial-advertise-peer-urls")
     {
-        Description = "By which URLs other members would reach this one; as in --initial-cluster.",
+        Description = "Peer URLs of the member, as in --initial-cluster.",
         HelpName = "URL,...",
         DefaultValueFactory = static _ => DefaultUrl,
     };
 
     // Each restore founds a cluster with an id of its own, whatever its token.
-    private readonly Option<string> _token = new("--initial-cluster-token") { Description = "Taken for etcdutl's sake: each restore founds a cluster of its own.", HelpName = "TOKEN" };
-    private readonly Option<string> _walDirectory = new("--wal-dir") { Description = "Taken for etcdutl's sake: the log is in the data directory.", HelpName = "DIR", Hidden = true };
-    private readonly Option<ulong> _mapSize = new("--initial-memory-map-size") { Description = "Taken for etcdutl's sake; has no meaning here.", Hidden = true };
+    private readonly Option<string> _token = new("--initial-cluster-token") { Description = "Accepted for compatibility with etcdutl. Every restore creates a new cluster ID.", HelpName = "TOKEN" };
+    private readonly Option<string> _walDirectory = new("--wal-dir") { Description = "Accepted for compatibility with etcdutl, and ignored.", HelpName = "DIR", Hidden = true };
+    private readonly Option<ulong> _mapSize = new("--initial-memory-map-size") { Description = "Accepted for compatibility with etcdutl, and ignored.", Hidden = true };
 
     public void AddTo(Command command)
     {
@@ -60,7 +60,7 @@ internal sealed class RestoredMember
         if (members.Count > 1)
         {
             throw new SettingsException(
-                $"--initial-cluster names {members.Count} members, and a store of Granary has one: name {name} alone, and restore in one place only");
+                $"--initial-cluster names {members.Count} members, but a restore creates one: list only {name}, and restore on one machine");
         }
 
         var urls = advertised.Split(',', StringSplitOptions.RemoveEmptyEntries | StringSplitOptions.TrimEntries).Select(static url => url.TrimEnd('/'));
@@ -71,7 +71,7 @@ internal sealed class RestoredMember
 
         if (parsed.GetValue(_walDirectory) is { } directory)
         {
-            Console.Error.WriteLine($"granary: warning: --wal-dir {directory} has no meaning here: the log is made in the data directory, as the folder log");
+            Console.Error.WriteLine($"granary: warning: --wal-dir {directory} has no meaning here: the log is stored in the data directory's log folder");
         }
 
         return (name == DefaultName ? "" : $" --name {name}") + (advertised == DefaultUrl ? "" : $" --initial-advertise-peer-urls {advertised}");

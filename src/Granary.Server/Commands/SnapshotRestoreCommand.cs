@@ -10,21 +10,21 @@ internal static class SnapshotRestoreCommand
 {
     public static Command Create()
     {
-        var file = new Argument<string>("FILE") { Description = "The snapshot: of `etcdctl snapshot save`, or the file member/snap/db of an etcd that was stopped by SIGTERM. One that has crashed has its newest writes elsewhere: start and stop it once more." };
-        var directory = new Option<string>("--data-dir") { Description = "The data directory to make; must not exist, or be empty.", HelpName = "DIR", Required = true };
-        var skipHash = new Option<bool>("--skip-hash-check") { Description = "Take a file without a hash, one that was copied out of a data directory." };
+        var file = new Argument<string>("FILE") { Description = "A file from `etcdctl snapshot save`, or member/snap/db of an etcd that was stopped with SIGTERM. After a crash, that file lacks the latest writes: start and stop etcd first." };
+        var directory = new Option<string>("--data-dir") { Description = "The data directory to create. It must be new or empty.", HelpName = "DIR", Required = true };
+        var skipHash = new Option<bool>("--skip-hash-check") { Description = "Accept a file without a hash, such as one copied from a data directory." };
         var authDisabled = new Option<bool>("--auth-disabled")
         {
-            Description = "Turn authentication off in what is restored: users and roles stay, and everybody may do everything until it is turned on again.",
+            Description = "Disable authentication in the restored data. Users and roles are kept, but every client has full access until it is enabled again.",
         };
         var bump = new Option<ulong>("--bump-revision")
         {
-            Description = "How much the revision is to be greater than the snapshot's, more than was written since: clients with caches then see no revision twice. Needs --mark-compacted.",
+            Description = "Increase the revision by this amount. Choose more than the number of writes since the snapshot, so that clients never see a revision twice. Requires --mark-compacted.",
             HelpName = "N",
         };
-        var mark = new Option<bool>("--mark-compacted") { Description = "Compact to the bumped revision: watches of old revisions end, and their clients read anew." };
+        var mark = new Option<bool>("--mark-compacted") { Description = "Compact to the bumped revision: watches from older revisions are canceled, so their clients reload." };
         var member = new RestoredMember();
-        var command = new Command("restore", "Make a data directory with all that a snapshot holds: keys, history, leases, users and roles.")
+        var command = new Command("restore", "Create a data directory from a snapshot, with its keys, history, leases, users and roles.")
         {
             file, directory, skipHash, authDisabled, bump, mark,
         };

@@ -12,7 +12,7 @@ internal static class SnapshotStatusCommand
     public static Command Create()
     {
         var file = new Argument<string>("FILE") { Description = "The snapshot." };
-        var json = new Option<bool>("--json") { Description = "Print JSON, with etcdutl's names." };
+        var json = new Option<bool>("--json") { Description = "Print JSON, with etcdutl's field names." };
         var command = new Command("status", "Check a snapshot and print its hash, revision, number of keys, size and storage version.") { file, json };
         command.SetAction((parsed, cancellationToken) => CommandErrors.Run(async () =>
         {

@@ -1,6 +1,4 @@
 using System.CommandLine;
-using System.Globalization;
-using System.Text.Json.Nodes;
 using Google.Protobuf;
 using Granary.Mvcc.Errors;
 using Granary.Protos;
@@ -12,84 +10,143 @@ using Spectre.Console;
 
 namespace Granary.Server.Commands;
 
-/// <summary><c>granary status</c>: how a running server is, for people, and by its exit code for scripts and containers.</summary>
+/// <summary><c>granary status</c>: reports the health of running servers, in a table for people and as an exit code for scripts.</summary>
 internal static class StatusCommand
 {
-    private const int WidthOfFiles = 200;
+    private const string DefaultEndpoint = "localhost:2379";
+    private const int RedirectedWidth = 200;
 
-    // As long as an orchestrator waits for a health check.
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(5);
+    // For each endpoint. Container runtimes wait about this long for a health check.
+    private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(5);
 
     public static Command Create()
     {
-        var endpoint = new Option<string>("--endpoint")
+        var endpoints = new Option<string>("--endpoints", "--endpoint")
         {
-            Description = "The server: HOST:PORT or a URL.",
-            HelpName = "ENDPOINT",
-            DefaultValueFactory = static _ => "localhost:2379",
+            Description = $"Servers to check, comma-separated, each HOST:PORT or a URL. [default: ETCDCTL_ENDPOINTS, or {DefaultEndpoint}]",
+            HelpName = "ENDPOINT,...",
         };
-        var json = new Option<bool>("--json") { Description = "Print JSON." };
+        var json = new Option<bool>("--json") { Description = "Print one line of JSON for each endpoint." };
         var credentials = new CredentialArguments("the server");
-        var command = new Command("status", "Tell how a running server is. The exit code is 0 when it reads, writes and has no alarm, else 1.")
+        var command = new Command("status", "Show the health of running servers. The exit code is 0 if each can read and write and has no alarm, and 1 otherwise.")
         {
-            endpoint, json,
+            endpoints, json,
         };
         credentials.AddTo(command);
         command.SetAction((parsed, cancellationToken) => CommandErrors.Run(async () =>
         {
-            using var patience = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
-            patience.CancelAfter(Patience);
-            using var server = await EtcdEndpoint.Connect(credentials.Read(parsed, parsed.GetValue(endpoint)!), patience.Token);
-            StatusResponse status;
-            try
+            var given = parsed.GetValue(endpoints);
+            var inherited = given is null ? Etcdctl("ENDPOINTS") : null;
+            var targets = (given ?? inherited ?? DefaultEndpoint).Split(',', StringSplitOptions.RemoveEmptyEntries | StringSplitOptions.TrimEntries);
+            if (targets.Length == 0)
             {
-                status = await server.Maintenance.StatusAsync(new StatusRequest(), cancellationToken: patience.Token);
-                await Read(server, status, patience.Token);
-            }
-            catch (RpcException exception) when (exception.Status.Detail == EtcdError.UserEmpty.Text)
-            {
-                return await TellAsNobody(server, patience.Token);
-            }
-            catch (RpcException exception) when (exception.StatusCode is StatusCode.Unavailable or StatusCode.Cancelled && !cancellationToken.IsCancellationRequested)
-            {
-                throw new SettingsException($"{server.Address} does not answer: {ConnectionFailure.Of(exception)}");
+                throw new SettingsException("the list of endpoints is empty: write HOST:PORT, http://HOST:PORT or https://HOST:PORT");
             }
 
-            if (parsed.GetValue(json))
+            var exitCode = 0;
+            foreach (var target in targets)
             {
-                Console.WriteLine(Json(server.Address, status));
+                // An endpoint that fails does not hide the others.
+                exitCode = Math.Max(exitCode, await CommandErrors.Run(() => Report(target, Reach, parsed.GetValue(json), targets.Length == 1, cancellationToken), cancellationToken));
+                if (cancellationToken.IsCancellationRequested)
+                {
+                    break;
+                }
+            }
+
+            return exitCode;
+
+            // etcdctl's credentials belong to etcdctl's endpoints, and are not sent to others.
+            EndpointOptions Reach(string endpoint) => inherited is null ? credentials.Read(parsed, endpoint) : WithEtcdctlCredentials(credentials.Read(parsed, endpoint));
+        }, cancellationToken));
+        return command;
+    }
+
+    private static string? Etcdctl(string setting) => Environment.GetEnvironmentVariable($"ETCDCTL_{setting}") is { Length: > 0 } value ? value : null;
+
+    private static EndpointOptions WithEtcdctlCredentials(EndpointOptions options)
+    {
+        var inherited = options with
+        {
+            User = options.User ?? (Etcdctl("USER") is { } user && Etcdctl("PASSWORD") is { } password ? $"{user}:{password}" : Etcdctl("USER")),
+            AuthorityFile = options.AuthorityFile ?? Etcdctl("CACERT"),
+            CertificateFile = options.CertificateFile ?? Etcdctl("CERT"),
+            KeyFile = options.KeyFile ?? Etcdctl("KEY"),
+        };
+
+        // For etcdctl, a certificate implies TLS at an endpoint without a scheme.
+        var impliesTls = (inherited.AuthorityFile ?? inherited.CertificateFile) is not null && !options.Endpoint.Contains("://", StringComparison.Ordinal);
+        return impliesTls ? inherited with { Endpoint = $"https://{options.Endpoint}" } : inherited;
+    }
+
+    private static async Task<int> Report(string endpoint, Func<string, EndpointOptions> reach, bool asJson, bool listMembers, CancellationToken cancellationToken)
+    {
+        using var timeout = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
+        timeout.CancelAfter(Timeout);
+        try
+        {
+            using var server = await EtcdEndpoint.Connect(reach(endpoint), timeout.Token);
+            if (await Fetch(server, timeout.Token) is not { } report)
+            {
+                return await ReportAnonymously(server, timeout.Token);
+            }
+
+            if (asJson)
+            {
+                Console.WriteLine(report.ToJson());
             }
             else
             {
                 if (Console.IsOutputRedirected)
                 {
-                    // A line for each member, for scripts as well.
-                    AnsiConsole.Profile.Width = WidthOfFiles;
+                    // Keeps each member on one line, for scripts.
+                    AnsiConsole.Profile.Width = RedirectedWidth;
                 }
 
-                AnsiConsole.Write(Table(server.Address, status));
-                if (await MembersStatus.Of(server, url => credentials.Read(parsed, url), patience.Token) is { } members)
+                AnsiConsole.Write(report.ToTable());
+                if (listMembers && await MembersStatus.Of(server, reach, timeout.Token) is { } members)
                 {
                     AnsiConsole.Write(members);
                 }
             }
 
-            return IsWell(status) ? 0 : 1;
-        }, cancellationToken));
-        return command;
+            return report.IsHealthy ? 0 : 1;
+        }
+        catch (RpcException exception) when (exception.StatusCode is StatusCode.Unavailable or StatusCode.Cancelled && !cancellationToken.IsCancellationRequested)
+        {
+            throw new SettingsException(timeout.IsCancellationRequested
+                ? $"{endpoint} does not respond within {Timeout.TotalSeconds} seconds"
+                : $"{endpoint} does not respond: {ConnectionFailure.Of(exception)}");
+        }
     }
 
-    /// <summary>What a server tells of itself that asks for users: no more than whether calls may be sent there.</summary>
-    private static async Task<int> TellAsNobody(EtcdEndpoint server, CancellationToken cancellationToken)
+    /// <summary>Returns the server's status, or null if the server requires a user and none was given.</summary>
+    private static async Task<StatusReport?> Fetch(EtcdEndpoint server, CancellationToken cancellationToken)
+    {
+        try
+        {
+            using var call = server.Maintenance.StatusAsync(new StatusRequest(), [new(ProductVersion.MetadataKey, ProductVersion.Granary)], cancellationToken: cancellationToken);
+            var status = await call.ResponseAsync;
+            await ProbeRead(server, status, cancellationToken);
+            return new StatusReport(server.Address, status, call.GetTrailers().GetValue(ProductVersion.MetadataKey));
+        }
+        catch (RpcException exception) when (exception.Status.Detail == EtcdError.UserEmpty.Text)
+        {
+            return null;
+        }
+    }
+
+    // Without a user, only the gRPC health check is available.
+    private static async Task<int> ReportAnonymously(EtcdEndpoint server, CancellationToken cancellationToken)
     {
         var health = await server.Health.CheckAsync(new HealthCheckRequest(), cancellationToken: cancellationToken);
         var isServing = health.Status == HealthCheckResponse.Types.ServingStatus.Serving;
-        Console.WriteLine($"{server.Address} {(isServing ? "serves" : "does not serve")}, and tells more to its users: --user NAME:PASSWORD");
+        Console.WriteLine($"{server.Address} {(isServing ? "is serving" : "is not serving")}. Authentication is enabled, so details need --user NAME:PASSWORD");
         return isServing ? 0 : 1;
     }
 
-    /// <summary>Reads a key as clients do, and adds to the errors what comes of it.</summary>
-    private static async Task Read(EtcdEndpoint server, StatusResponse status, CancellationToken cancellationToken)
+    /// <summary>Performs a linearizable read, and adds a failure to the errors of the status.</summary>
+    private static async Task ProbeRead(EtcdEndpoint server, StatusResponse status, CancellationToken cancellationToken)
     {
         try
         {
@@ -97,59 +154,11 @@ internal static class StatusCommand
         }
         catch (RpcException exception) when (exception.StatusCode == StatusCode.PermissionDenied)
         {
-            // It can tell who may read what, so it reads.
+            // The server checked the permission, so it serves reads.
         }
         catch (RpcException exception) when (exception.StatusCode != StatusCode.Cancelled)
         {
-            status.Errors.Add($"nothing can be read: {exception.Status.Detail}");
+            status.Errors.Add($"reads fail: {exception.Status.Detail}");
         }
     }
-
-    private static bool IsWell(StatusResponse status) => status.Errors.Count == 0;
-
-    private static Table Table(string address, StatusResponse status)
-    {
-        var table = new Table().Border(TableBorder.Rounded).HideHeaders().AddColumns("what", "value");
-        Row("endpoint", address);
-        Row("health", IsWell(status) ? "[green]well[/]" : $"[red]{string.Join("[/]\n[red]", status.Errors.Select(error => Markup.Escape(error.Trim())))}[/]", isMarkup: true);
-        Row("member", status.Header.MemberId.ToString("x", CultureInfo.InvariantCulture));
-        Row("cluster", status.Header.ClusterId.ToString("x", CultureInfo.InvariantCulture));
-        Row("version", $"{status.Version} (storage {status.StorageVersion})");
-        Row("revision", status.Header.Revision.ToString("N0", CultureInfo.InvariantCulture));
-        Row("term, index", $"{status.RaftTerm}, {status.RaftAppliedIndex}");
-        Row("store", $"{ByteSize.Text(status.DbSize)}, of which {ByteSize.Text(status.DbSizeInUse)} in use");
-        Row("quota", Quota(status), isMarkup: true);
-        return table;
-
-        void Row(string what, string value, bool isMarkup = false) => table.AddRow(new Markup($"[grey]{what}[/]"), isMarkup ? new Markup(value) : new Text(value));
-    }
-
-    private static string Quota(StatusResponse status)
-    {
-        if (status.DbSizeQuota <= 0)
-        {
-            return "none";
-        }
-
-        var share = (double)status.DbSize / status.DbSizeQuota;
-        var color = share < 0.6 ? "green" : share < 0.8 ? "yellow" : "red";
-        return $"[{color}]{share.ToString("P1", CultureInfo.InvariantCulture)}[/] of {ByteSize.Text(status.DbSizeQuota)}";
-    }
-
-    private static string Json(string address, StatusResponse status) => new JsonObject
-    {
-        ["endpoint"] = address,
-        ["healthy"] = IsWell(status),
-        ["errors"] = new JsonArray([.. status.Errors.Select(static error => (JsonNode)error.Trim())]),
-        ["memberId"] = status.Header.MemberId.ToString("x", CultureInfo.InvariantCulture),
-        ["clusterId"] = status.Header.ClusterId.ToString("x", CultureInfo.InvariantCulture),
-        ["version"] = status.Version,
-        ["storageVersion"] = status.StorageVersion,
-        ["revision"] = status.Header.Revision,
-        ["term"] = status.RaftTerm,
-        ["index"] = status.RaftAppliedIndex,
-        ["dbSize"] = status.DbSize,
-        ["dbSizeInUse"] = status.DbSizeInUse,
-        ["dbSizeQuota"] = status.DbSizeQuota,
-    }.ToJsonString();
 }

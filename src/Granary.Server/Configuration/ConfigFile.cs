@@ -46,7 +46,7 @@ internal static class ConfigFile
         (var name, Dictionary<string, object?> section) => section.Select(inner => KeyValuePair.Create(FlagOf(name, inner.Key.ToLowerInvariant()), inner.Value)),
         (_, null or "") => [],
         (_, string text) when FlagValues.IsFalse(text) => [],
-        _ => throw new SettingsException($"{entry.Key} is a section: its settings stand below it"),
+        _ => throw new SettingsException($"{entry.Key} is a section: indent its settings below it"),
     };
 
     private static string FlagOf(string section, string name) =>

@@ -6,14 +6,14 @@ namespace Granary.Server.Configuration;
 /// </summary>
 internal static class EtcdFlags
 {
-    private const string ByDatabase = "members find each other by the database that they share (--engine=postgres)";
+    private const string ByDatabase = "members find each other through a shared database (--engine=postgres)";
 
-    private const string Discovery = $"asks others who the members of the cluster are, and {ByDatabase}: leave it out";
+    private const string Discovery = $"requests member discovery, but {ByDatabase}: remove it";
 
-    private const string Version2 = "asks for etcd's API of version 2, which Granary does not have: move its clients to version 3, then leave it out";
+    private const string Version2 = "requests etcd's API version 2, which Granary does not serve: move its clients to version 3, then remove it";
 
     private const string Checkpoints =
-        "asks that the remaining times of leases outlast the server, and here each start gives a lease its full time again: leave it out if that will do";
+        "requests that the remaining times of leases survive a restart, but Granary restores each lease's full TTL: remove it if that is acceptable";
 
     private static readonly string[] Ignored =
     [
@@ -68,11 +68,11 @@ internal static class EtcdFlags
             "initial-cluster-state",
             static value => value is "new" or "existing" ? null : $"\"{value}\" is neither new nor existing",
             ObjectionAlone: static value => value != "existing" ? null
-                : $"asks to join a cluster, and {ByDatabase}: it would begin empty beside it. Leave it out; `granary import` brings the data of another cluster"),
+                : $"asks to join a cluster, but {ByDatabase}, so this server would start empty. Remove it; `granary import` copies the data of another cluster"),
         .. Named(["discovery", "discovery-srv", "discovery-srv-name", "discovery-proxy", "discovery-token", "discovery-endpoints"], Discovery),
         .. Named(["discovery-cert", "discovery-key", "discovery-cacert", "discovery-user", "discovery-password"], Discovery),
-        new("proxy", static value => value == "off" ? null : "asks for a proxy to another cluster, which Granary is not: leave it out"),
-        Switch("force-new-cluster", "asks to found a cluster with what a member of another has, which Granary cannot: restore a snapshot, see `granary snapshot restore --help`"),
+        new("proxy", static value => value == "off" ? null : "asks for a proxy mode, which Granary does not have: remove it"),
+        Switch("force-new-cluster", "asks for a new cluster from a member's data, which Granary does not support: restore a snapshot, see `granary snapshot restore --help`"),
         Switch("enable-v2", Version2),
         .. Named(["experimental-enable-v2v3"], Version2),
 
@@ -101,8 +101,8 @@ internal static class EtcdFlags
     {
         var members = FlagValues.List(value).Select(static member => member.Split('=')[0]).Distinct().ToList();
         return members.Count == 1 ? null
-            : $"names {members.Count} members ({string.Join(", ", members)}), and {ByDatabase}: they would be stores that know nothing of each other. " +
-              "Name this one only, or leave it out";
+            : $"names {members.Count} members ({string.Join(", ", members)}), but {ByDatabase}, so they would be independent stores. " +
+              "List only this member, or remove it";
     }
 
     /// <summary>What is switched on and off by a list of etcd's features.</summary>
@@ -123,7 +123,7 @@ internal static class EtcdFlags
                 case "CompactHashCheck" or "TxnModeWriteWithSharedBuffer" or "SetMemberLocalAddr" or "FastLeaseKeepAlive" or "PriorityRequest":
                     continue;
                 default:
-                    throw new FormatException($"there is no feature \"{gate[0].Trim()}\" in etcd 3.6 or 3.7: leave it out");
+                    throw new FormatException($"there is no feature \"{gate[0].Trim()}\" in etcd 3.6 or 3.7: remove it");
             }
         }
 

@@ -15,7 +15,7 @@ internal static partial class FlagValues
 
     public static uint UnsignedInt(string text) => (uint)InRange(text, Number(text), 0, uint.MaxValue, $"a number from 0 to {uint.MaxValue}");
 
-    public static long UnsignedLong(string text) => InRange(text, Number(text), 0, long.MaxValue, "a number from 0 on");
+    public static long UnsignedLong(string text) => InRange(text, Number(text), 0, long.MaxValue, "a non-negative number");
 
     public static long Long(string text) => InRange(text, Number(text), long.MinValue, long.MaxValue, "a number");
 

@@ -40,6 +40,6 @@ internal sealed record JwtOptions(string SignMethod, string? PublicKeyFile, stri
             options.GetValueOrDefault("sign-method") ?? throw new FormatException("jwt needs sign-method=METHOD, such as RS256"),
             options.GetValueOrDefault("pub-key"),
             options.GetValueOrDefault("priv-key"),
-            timeToLive > TimeSpan.Zero ? timeToLive : throw new FormatException("the ttl of tokens must be more than nothing"));
+            timeToLive > TimeSpan.Zero ? timeToLive : throw new FormatException("the ttl of tokens must be positive"));
     }
 }

@@ -66,18 +66,22 @@ internal static class Settings
         }
     }
 
-    /// <summary>Refuses what no flag is named.</summary>
-    /// <exception cref="SettingsException">One of them is none.</exception>
+    /// <summary>Checks that each name is the name of a flag.</summary>
+    /// <exception cref="SettingsException">A name is unknown.</exception>
     public static void CheckNames(IEnumerable<string> names)
     {
         foreach (var name in names)
         {
             if (!Flags.Effective.Any(flag => flag.Name == name))
             {
-                throw new SettingsException($"'{name}' is not a setting: granary --help lists the flags, whose names are those without the dashes");
+                throw new SettingsException($"'{name}' is not a setting; {Suggestion(name)}");
             }
         }
     }
+
+    private static string Suggestion(string unknown) => Spelling.Closest(unknown, Flags.Effective.Select(static flag => flag.Name)) is { } name
+        ? $"did you mean \"{name}\"?"
+        : "settings have the names that granary serve --help lists, without the dashes";
 
     private static string? NamedIn(IDictionary environment, string variable) => environment[variable] as string is { Length: > 0 } value ? value : null;
 
@@ -174,7 +178,7 @@ internal static class Settings
             else
             {
                 // etcd ignores it. But a misspelled or obsolete TLS setting would leave the server open without notice.
-                var remedy = name is "ca-file" or "peer-ca-file" ? "it is now called trusted-ca-file" : "granary serve --help lists them";
+                var remedy = name is "ca-file" or "peer-ca-file" ? "it is now called trusted-ca-file" : Suggestion(shownName);
                 throw new SettingsException($"{path}: there is no setting \"{shownName}\"; {remedy}");
             }
         }
@@ -208,7 +212,7 @@ internal static class Settings
 
         if (options.EnableGrainDashboard && !(options.EnableConsole && options.EnableGrpcGateway))
         {
-            throw new SettingsException("--enable-grain-dashboard is opened from the console, which needs --enable-console and --enable-grpc-gateway: leave both on");
+            throw new SettingsException("--enable-grain-dashboard is part of the console, and requires --enable-console and --enable-grpc-gateway");
         }
 
         options = options with { Advisories = [.. settings.Where(StartsWithTilde).Select(TildeAdvisory), .. CheckTls(options), .. CheckRequestSize(options)] };
@@ -220,7 +224,7 @@ internal static class Settings
         {
             // Those who set etcd up give them to a single member too.
             settings.Where(static setting => setting.Flag.Name.StartsWith("peer-", StringComparison.Ordinal) && !FlagValues.IsFalse(setting.Value)).ToList()
-                .ForEach(peers => warn($"{peers.Source} is for TLS between members, of which there is one without --engine=postgres, and is ignored"));
+                .ForEach(peers => warn($"{peers.Source} is for TLS between members, and is ignored without --engine=postgres"));
         }
 
         options = WithPostgres(options, environment);
@@ -297,12 +301,12 @@ internal static class Settings
         MustBelongTogether(tls.CertificateFile, tls.KeyFile, "");
         if (!tls.HasCertificate && !tls.AutoTls)
         {
-            throw new SettingsException($"cannot listen on {secure} without a certificate: name one by --cert-file and --key-file, or have one made by --auto-tls");
+            throw new SettingsException($"cannot listen on {secure} without a certificate: set --cert-file and --key-file, or generate one with --auto-tls");
         }
 
         if (tls.ClientCertAuth && tls.TrustedCaFile is null)
         {
-            throw new SettingsException("--client-cert-auth needs --trusted-ca-file: whose clients are to be let in");
+            throw new SettingsException("--client-cert-auth needs --trusted-ca-file, to verify client certificates");
         }
 
         if (tls.Protocols == SslProtocols.None)
@@ -312,7 +316,7 @@ internal static class Settings
 
         if (tls.CipherSuites.Count > 0 && tls.MinVersion == SslProtocols.Tls13)
         {
-            throw new SettingsException("--cipher-suites chooses among those of TLS 1.2, which --tls-min-version=TLS1.3 does not speak: leave one of the two out");
+            throw new SettingsException("--cipher-suites applies only to TLS 1.2, which --tls-min-version=TLS1.3 disables: remove one of the two");
         }
 
         return [];
@@ -334,13 +338,13 @@ internal static class Settings
 
         if (tls.ClientCertAuth && tls.TrustedCaFile is null)
         {
-            throw new SettingsException("--peer-client-cert-auth needs --peer-trusted-ca-file: whose members are to be let in");
+            throw new SettingsException("--peer-client-cert-auth needs --peer-trusted-ca-file, to verify members' certificates");
         }
 
         if (!tls.HasCertificate && !tls.AutoTls)
         {
             throw new SettingsException(
-                $"cannot listen on {secure} without a certificate: name one by --peer-cert-file and --peer-key-file, or have one made by --peer-auto-tls");
+                $"cannot listen on {secure} without a certificate: set --peer-cert-file and --peer-key-file, or generate one with --peer-auto-tls");
         }
 
         return [];
@@ -354,7 +358,7 @@ internal static class Settings
     {
         if ((certificateFile is null) != (keyFile is null))
         {
-            throw new SettingsException($"--{prefix}cert-file and --{prefix}key-file belong together: name both");
+            throw new SettingsException($"--{prefix}cert-file and --{prefix}key-file must be set together");
         }
     }
 

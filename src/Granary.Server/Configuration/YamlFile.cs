@@ -131,7 +131,7 @@ internal sealed class YamlFile
         var entries = new Dictionary<string, object?>();
         while (!_parser.TryConsume<MappingEnd>(out _))
         {
-            var name = Value(depth) as string ?? throw Refusal(start, "a setting's name is a text");
+            var name = Value(depth) as string ?? throw Refusal(start, "a setting's name must be a string");
             var value = Value(depth);
             if (name != "<<")
             {

@@ -25,6 +25,11 @@ internal sealed class MaintenanceService(
     public override Task<StatusResponse> Status(StatusRequest request, ServerCallContext context)
     {
         CallErrors.Run(() => callers.User(context));
+        if (context.RequestHeaders.Get(ProductVersion.MetadataKey) is not null)
+        {
+            context.ResponseTrailers.Add(ProductVersion.MetadataKey, ProductVersion.Granary);
+        }
+
         var state = replica.State;
         var figures = replica.Store.Figures;
         var hasLeader = leadership.IsHeard;

@@ -112,7 +112,7 @@ internal sealed class DataDirectory
     {
         if (File.Exists(System.IO.Path.Combine(path, UnfinishedMark)))
         {
-            throw new SettingsException($"{System.IO.Path.GetFullPath(path)} is what an interrupted restore or import left, or still makes: remove it, or run that again");
+            throw new SettingsException($"{System.IO.Path.GetFullPath(path)} belongs to a restore or import that is running or was interrupted: remove it, or run that command again");
         }
     }
 
@@ -172,7 +172,7 @@ internal sealed class DataDirectory
         if (File.Exists(database))
         {
             throw new SettingsException(
-                $"{path} holds the data of an etcd, beside which Granary would begin empty. Move in first, into a new directory: " +
+                $"{path} holds the data of an etcd, which Granary cannot open in place. Migrate it into a new directory: " +
                 $"`granary snapshot restore {database} --skip-hash-check --data-dir NEW` when that etcd was stopped by SIGTERM, " +
                 "or `granary import --from HOST:PORT --data-dir NEW` while it runs; then `granary serve --data-dir NEW`");
         }
@@ -186,7 +186,7 @@ internal sealed class DataDirectory
         {
             var others = strangers.Count == 1 ? "is" : $"and {strangers.Count - 1} more are";
             throw new SettingsException(
-                $"the data directory {path} is not Granary's alone: {strangers[0]} in it {others} of something else. Name another directory, or move that away");
+                $"the data directory {path} is not Granary's alone: {strangers[0]} in it {others} of something else. Choose another directory, or move those files");
         }
     }
 }

@@ -70,10 +70,10 @@ internal sealed partial class DiskSpace(string directory, IStore store, TimeProv
 
     private static partial class Log
     {
-        [LoggerMessage(1, LogLevel.Information, "The disk of {Directory} has room again: everything is taken.")]
+        [LoggerMessage(1, LogLevel.Information, "The disk of {Directory} has free space again; all writes are accepted.")]
         public static partial void Enough(ILogger logger, string directory);
 
-        [LoggerMessage(2, LogLevel.Warning, "Whatever takes more is refused in {Directory}. {Shortage}")]
+        [LoggerMessage(2, LogLevel.Warning, "Writes that need more space in {Directory} are rejected. {Shortage}")]
         public static partial void Short(ILogger logger, string directory, string shortage);
     }
 }

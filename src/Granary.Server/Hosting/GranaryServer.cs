@@ -6,6 +6,7 @@ using Granary.Server.Audit;
 using Granary.Server.Configuration;
 using Granary.Server.Facade;
 using Granary.Server.Identity;
+using Granary.Server.Listening;
 using Granary.Server.Membership;
 using Granary.Server.Tls;
 using Microsoft.AspNetCore.Connections;
@@ -56,12 +57,12 @@ internal sealed partial class GranaryServer : IAsyncDisposable
         await ((Task)server.Failed).WaitAsync(stopping.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         if (ServiceFailure.In(server.Services) is { } service)
         {
-            throw Failure($"ended: {service}");
+            throw Failure($"exiting: {service}");
         }
 
         if (server.Failed.IsCompleted)
         {
-            var failure = Failure($"ended, since nothing could be written any more: {await server.Failed}");
+            var failure = Failure($"exiting, because writes are no longer possible: {await server.Failed}");
             await Task.Delay(FailureNotice, stopping.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             throw failure;
         }
@@ -81,7 +82,7 @@ internal sealed partial class GranaryServer : IAsyncDisposable
 
     /// <summary>Starts a server; it serves when this returns, and until it is disposed.</summary>
     /// <param name="options">What it is like.</param>
-    /// <param name="cancellationToken">Gives up.</param>
+    /// <param name="cancellationToken">A token that cancels the start.</param>
     /// <param name="configureSilo">Adds what others have in this process.</param>
     /// <param name="isProgram">Whether the process is there for it alone, and systemd is to be told how it is.</param>
     /// <exception cref="SettingsException">The server cannot start.</exception>
@@ -187,13 +188,11 @@ internal sealed partial class GranaryServer : IAsyncDisposable
         server._hasStarted = true;
         var logger = loggers.CreateLogger("Granary");
         Log.Started(logger, ProductVersion.Granary, options.Engine, storage.Place, storage.Replica.State.Revision, storage.Replica.State.Term);
-        foreach (var url in options.ListenClientUrls)
+        LogUrls(logger, options, app.Services.GetRequiredService<BoundUrls>());
+        if (logger.IsEnabled(LogLevel.Debug))
         {
-            Log.Listening(logger, url.Text);
-            if (!url.IsSecure && options.Tls.HasCertificate)
-            {
-                Log.Plain(logger, url.Text);
-            }
+            var budget = GC.GetConfigurationVariables().GetValueOrDefault("GCGen0MaxBudget");
+            Log.AllocationBudget(logger, budget);
         }
 
         Log.Ready(logger);
@@ -237,6 +236,23 @@ internal sealed partial class GranaryServer : IAsyncDisposable
         }
     }
 
+    private static void LogUrls(ILogger logger, ServerOptions options, BoundUrls urls)
+    {
+        foreach (var (url, purpose) in urls.All)
+        {
+            Log.Listening(logger, purpose switch { ListenerPurpose.Http => "HTTP requests", ListenerPurpose.Monitoring => "health checks and metrics", _ => "client requests" }, url.Text);
+            if (purpose.HasFlag(ListenerPurpose.Grpc) && !url.IsSecure && options.Tls.HasCertificate)
+            {
+                Log.Plain(logger, url.Text);
+            }
+        }
+
+        if (options.EnableConsole && options.EnableGrpcGateway && urls.Console is { } console)
+        {
+            Log.Listening(logger, "the console", console);
+        }
+    }
+
     private async Task<string> WhenFailed(SiloFailure silo, Task<string> service)
     {
         await Task.WhenAny(_storage.Log.Failed, silo.Failed, service);
@@ -259,7 +275,7 @@ internal sealed partial class GranaryServer : IAsyncDisposable
     /// <summary>How connections are secured with a certificate that the server has made itself, in the data directory that is open by now.</summary>
     private static TlsOptions MadeByItself(ServerOptions options) =>
         options.Engine == Engine.Memory ? throw new SettingsException(
-            "--auto-tls keeps its certificate in the data directory, which --engine=memory does not have: name one by --cert-file and --key-file")
+            "--auto-tls keeps its certificate in the data directory, which --engine=memory does not have: set --cert-file and --key-file")
         : AutoCertificate.Use(options.Tls, DataDirectory.CertificatesIn(options.EffectiveDataDirectory), options.AllListenUrls);
 
     private static async Task<Storage> OpenStorage(
@@ -280,10 +296,13 @@ internal sealed partial class GranaryServer : IAsyncDisposable
         [LoggerMessage(1, LogLevel.Information, "granary {Version}: engine {Engine}, data in {Place}, revision {Revision}, term {Term}")]
         public static partial void Started(ILogger logger, string version, Engine engine, string place, long revision, long term);
 
-        [LoggerMessage(2, LogLevel.Information, "serving client requests on {Url}")]
-        public static partial void Listening(ILogger logger, string url);
+        [LoggerMessage(2, LogLevel.Information, "serving {Service} on {Url}")]
+        public static partial void Listening(ILogger logger, string service, string url);
 
-        [LoggerMessage(5, LogLevel.Warning, "{Url} is not secured by TLS, though there is a certificate: https:// would use it")]
+        [LoggerMessage(8, LogLevel.Debug, "the garbage collector's generation 0 budget is {Bytes} bytes")]
+        public static partial void AllocationBudget(ILogger logger, object? bytes);
+
+        [LoggerMessage(5, LogLevel.Warning, "{Url} is not secured by TLS, although a certificate is configured: listen on https:// to use it")]
         public static partial void Plain(ILogger logger, string url);
 
         [LoggerMessage(7, LogLevel.Warning, "{Advisory}")]
@@ -292,7 +311,7 @@ internal sealed partial class GranaryServer : IAsyncDisposable
         [LoggerMessage(3, LogLevel.Information, "ready to serve client requests")]
         public static partial void Ready(ILogger logger);
 
-        [LoggerMessage(4, LogLevel.Information, "stopped: all calls finished or ended, all data on disk")]
+        [LoggerMessage(4, LogLevel.Information, "stopped: all calls finished or canceled, all data on disk")]
         public static partial void Stopped(ILogger logger);
     }
 }

@@ -38,7 +38,7 @@ internal sealed class NewDataDirectory : IDisposable
         var target = Path.TrimEndingDirectorySeparator(Path.GetFullPath(path));
         if (File.Exists(target) || (Directory.Exists(target) && Directory.EnumerateFileSystemEntries(target).Any()))
         {
-            throw new SettingsException($"{target} exists already and is not empty: name a new directory, nothing is ever restored over data");
+            throw new SettingsException($"{target} exists already and is not empty: choose a new directory, because a restore never overwrites data");
         }
 
         var unfinished = DataDirectory.BeginUnfinished(target + UnfinishedSuffix);
@@ -67,7 +67,7 @@ internal sealed class NewDataDirectory : IDisposable
     {
         if (HadRemains)
         {
-            Console.Error.WriteLine($"granary: an earlier attempt left {Unfinished.Path} unfinished: it was removed, and all begins anew");
+            Console.Error.WriteLine($"granary: an earlier attempt left {Unfinished.Path} unfinished: it was removed, and this attempt starts from scratch");
         }
     }
 

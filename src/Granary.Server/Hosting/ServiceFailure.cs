@@ -27,7 +27,7 @@ internal static partial class ServiceFailure
 
     private static partial class Log
     {
-        [LoggerMessage(6, LogLevel.Critical, "The service {Service} has failed, and the server ends.")]
+        [LoggerMessage(6, LogLevel.Critical, "The service {Service} has failed, so the server is stopping.")]
         public static partial void Failed(ILogger logger, string service, Exception exception);
     }
 }

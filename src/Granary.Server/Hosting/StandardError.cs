@@ -72,7 +72,7 @@ internal sealed partial class StandardError(LogFormat format)
         [LoggerMessage(12, LogLevel.Critical, "{Text}")]
         public static partial void Failed(ILogger logger, string text);
 
-        [LoggerMessage(13, LogLevel.Critical, "crashed: an exception that nobody caught")]
+        [LoggerMessage(13, LogLevel.Critical, "crashed: unhandled exception")]
         public static partial void Crashed(ILogger logger, Exception? exception);
     }
 }

@@ -273,6 +273,6 @@ internal sealed partial class Storage : IDisposable
         _lock?.Dispose();
     }
 
-    [LoggerMessage(1, LogLevel.Information, "{Reason} It begins anew from there.")]
+    [LoggerMessage(1, LogLevel.Information, "{Reason} The replica is rebuilt from the database.")]
     private static partial void TellBehind(ILogger logger, string reason);
 }

@@ -117,6 +117,7 @@ internal sealed partial class HttpFront
         purpose.HasFlag(ListenerPurpose.Http) && GatewayRoutes.Owns(path) && _gateway is not null ? _gateway.Serve
         : purpose.HasFlag(ListenerPurpose.Http) && path == "/version" ? VersionEndpoint.Serve
         : purpose.HasFlag(ListenerPurpose.Http) && ConsoleEndpoint.Owns(path) && _console is not null ? _console.Value.Serve
+        : purpose.HasFlag(ListenerPurpose.Http) && path == "/" && _console is not null ? ConsoleEndpoint.RedirectBrowser
         : purpose.HasFlag(ListenerPurpose.Http) && path == DebugVarsEndpoint.Path && _options.EnableDebugVars ? DebugVarsEndpoint.Serve
         : !purpose.HasFlag(ListenerPurpose.Monitoring) ? PlainText.NotFound
         : path == MetricsExtensions.Path && (_options.EnableMetrics || !purpose.HasFlag(ListenerPurpose.Http)) ? _metrics

@@ -9,7 +9,7 @@ namespace Granary.Server.Import;
 internal static class ConnectionFailure
 {
     private const string Unanswered =
-        "the server ended the connection without an answer: if it speaks TLS, name it https://HOST:PORT; if it asks for a certificate, give one with --cert and --key";
+        "the server closed the connection without a response: if it uses TLS, write https://HOST:PORT; if it requires a client certificate, pass one with --cert and --key";
 
     public static string Of(RpcException exception)
     {
@@ -27,11 +27,11 @@ internal static class ConnectionFailure
                 case SocketException unreachable:
                     return $"the server cannot be reached: {unreachable.Message}";
                 case AuthenticationException noTls:
-                    return $"the server takes no TLS connection: {noTls.Message} If it speaks none, name it http://HOST:PORT";
+                    return $"the TLS handshake failed: {noTls.Message} If the server does not use TLS, write http://HOST:PORT";
             }
         }
 
         // The call did not begin, and the network is well.
-        return exception.Status.DebugException is HttpRequestException ? Unanswered : $"the server answered {exception.StatusCode}: {exception.Status.Detail}";
+        return exception.Status.DebugException is HttpRequestException ? Unanswered : $"the server returned {exception.StatusCode}: {exception.Status.Detail}";
     }
 }

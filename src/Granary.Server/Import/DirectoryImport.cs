@@ -45,7 +45,7 @@ internal sealed class DirectoryImport(EtcdEndpoint from, NewDataDirectory made, 
             }
             catch (SourceCompactedException exception) when (attempt < Attempts)
             {
-                await Console.Error.WriteLineAsync($"granary: {exception.Message}; beginning anew");
+                await Console.Error.WriteLineAsync($"granary: {exception.Message}; the import starts again");
                 Directory.Delete(made.Unfinished.Store, recursive: true);
             }
         }

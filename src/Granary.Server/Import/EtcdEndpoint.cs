@@ -54,7 +54,7 @@ internal sealed class EtcdEndpoint : IDisposable
         var address = options.Endpoint.Contains("://", StringComparison.Ordinal) ? options.Endpoint : "http://" + options.Endpoint;
         if (!Uri.TryCreate(address, UriKind.Absolute, out var uri) || uri.Scheme is not ("http" or "https"))
         {
-            throw new SettingsException($"\"{options.Endpoint}\" is no endpoint: write HOST:PORT, http://HOST:PORT or https://HOST:PORT");
+            throw new SettingsException($"\"{options.Endpoint}\" is not an endpoint: write HOST:PORT, http://HOST:PORT or https://HOST:PORT");
         }
 
         var handler = new SocketsHttpHandler
@@ -131,7 +131,7 @@ internal sealed class EtcdEndpoint : IDisposable
 
     private static SettingsException Untrusted(EndpointOptions options, string address, X509Chain? chain, SslPolicyErrors errors) => new(
         errors.HasFlag(SslPolicyErrors.RemoteCertificateNameMismatch)
-            ? $"the certificate of {address} is one for other hosts: name it as its certificate does"
+            ? $"the certificate of {address} is not valid for that host: use a name that the certificate lists"
             : $"the certificate of {address} is not trusted ({string.Join(", ", chain?.ChainStatus.Select(static one => one.Status) ?? [])}): " +
-                $"name the authority that has signed it with --{options.Prefix}cacert");
+                $"pass its CA with --{options.Prefix}cacert");
 }

@@ -17,7 +17,7 @@ internal sealed class LiveImport(EtcdEndpoint source, EtcdEndpoint target, bool 
     private static readonly TimeSpan RetryInterval = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan LeaseInterval = TimeSpan.FromSeconds(1);
 
-    private const string LeaseEnded = "a lease has ended in the target though the source has it";
+    private const string LeaseEnded = "a lease has expired in the target but not in the source";
 
     private static readonly ByteString All = ByteString.CopyFrom(0);
 
@@ -38,7 +38,7 @@ internal sealed class LiveImport(EtcdEndpoint source, EtcdEndpoint target, bool 
             return 0;
         }
 
-        await Console.Error.WriteLineAsync($"granary: following {source.Address}; interrupt to end");
+        await Console.Error.WriteLineAsync($"granary: following {source.Address}; press Ctrl+C to stop");
         try
         {
             while (true)
@@ -61,7 +61,7 @@ internal sealed class LiveImport(EtcdEndpoint source, EtcdEndpoint target, bool 
                     _isCompacted = false;
                     _reached = copied;
                     await Console.Error.WriteLineAsync(
-                        "granary: the source has compacted what comes next; keys deleted there meanwhile are still in the target, --delete removes them");
+                        "granary: the source has compacted changes that were not yet copied; keys that they deleted remain in the target, and --delete removes them");
                 }
             }
         }

@@ -67,6 +67,6 @@ internal sealed class Retries(string address, TimeProvider time)
             _told = time.GetTimestamp();
         }
 
-        Console.Error.WriteLine($"granary: {address} broke off: {exception.Status.Detail}; going on where it was");
+        Console.Error.WriteLine($"granary: lost the connection to {address}: {exception.Status.Detail}; resuming");
     }
 }

@@ -32,7 +32,7 @@ internal sealed class SnapshotDownload(EtcdEndpoint from, string file, TimeProvi
             }
             catch (RpcException exception) when (attempt < Attempts && IsBreak(exception, cancellationToken))
             {
-                Tell(exception, "beginning anew");
+                Tell(exception, "so it starts again");
                 await Task.Delay(RetryInterval, time, cancellationToken);
             }
         }
@@ -50,7 +50,7 @@ internal sealed class SnapshotDownload(EtcdEndpoint from, string file, TimeProvi
         }
         catch (RpcException exception) when (IsBreak(exception, cancellationToken))
         {
-            Tell(exception, "fetching keys and changes instead, which can");
+            Tell(exception, "so keys and changes are fetched instead");
             return false;
         }
     }
@@ -59,7 +59,7 @@ internal sealed class SnapshotDownload(EtcdEndpoint from, string file, TimeProvi
         _fetched > 0 && EtcdEndpoint.IsPassing(exception) && !cancellationToken.IsCancellationRequested;
 
     private void Tell(RpcException exception, string what) => Console.Error.WriteLine(
-        $"granary: {from.Address} broke off after {ByteSize.Text(_fetched)}: {exception.Status.Detail}; a snapshot cannot be continued, {what}");
+        $"granary: lost the connection to {from.Address} after {ByteSize.Text(_fetched)}: {exception.Status.Detail}; a snapshot download cannot resume, {what}");
 
     private async Task Fetch(IWorkProgress progress, CancellationToken cancellationToken)
     {

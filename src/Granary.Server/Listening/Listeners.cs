@@ -143,6 +143,7 @@ internal static class Listeners
 
         void Prepare(ListenOptions listen, ListenUrl url)
         {
+            kestrel.ApplicationServices.GetRequiredService<BoundUrls>().Add(url, purpose, listen);
             listen.Use(next => connection => bound.Serve(connection, next));
             if (traffic is not null)
             {

@@ -38,7 +38,7 @@ internal static class SharedPort
             }
             catch (Exception exception) when (exception is OperationCanceledException or ConnectionResetException or IOException)
             {
-                connection.Abort(new ConnectionAbortedException("Nothing was said on the connection."));
+                connection.Abort(new ConnectionAbortedException("The client sent no data."));
                 return;
             }
 

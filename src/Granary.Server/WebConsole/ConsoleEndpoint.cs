@@ -41,12 +41,26 @@ internal sealed class ConsoleEndpoint
         _history = history;
         _children = children;
         _settings = $$"""{"readOnly":{{Json(options.ConsoleReadOnly)}},"version":"{{ProductVersion.Granary}}","grainDashboard":{{Json(dashboard is not null)}}}""";
-        _missing = !options.EnableGrpcGateway ? "The console calls this server by JSON, which is switched off: start it without --enable-grpc-gateway=false."
+        _missing = !options.EnableGrpcGateway ? "The console needs the JSON gateway, which is disabled: start the server without --enable-grpc-gateway=false."
             : !_files.ContainsKey(Index) ? "This server was built without the console. Install Node.js (20.19, 22.12 or newer) and npm where it is built, and build it again."
             : null;
     }
 
     public static bool Owns(string path) => path == Root || path.StartsWith(Root + "/", StringComparison.Ordinal);
+
+    /// <summary>Redirects a browser from the server's root to the console. Other clients receive 404, as from etcd.</summary>
+    public static Task RedirectBrowser(HttpContext context)
+    {
+        var request = context.Request;
+        if (!(HttpMethods.IsGet(request.Method) || HttpMethods.IsHead(request.Method)) || !request.Headers.Accept.ToString().Contains("text/html", StringComparison.OrdinalIgnoreCase))
+        {
+            return PlainText.NotFound(context);
+        }
+
+        // Relative, so that it works behind a proxy that adds a path prefix.
+        context.Response.Redirect("console/");
+        return Task.CompletedTask;
+    }
 
     public async Task Serve(HttpContext context)
     {

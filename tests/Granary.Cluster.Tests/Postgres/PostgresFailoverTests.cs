@@ -198,9 +198,9 @@ public sealed class PostgresFailoverTests : PostgresTest
         var told = await Tool.Granary(Stop, "status", "--endpoint", first.Address);
         Assert.Equal(0, told.ExitCode);
         string LineOf(Server server) => told.All.Split('\n').Single(line => line.Contains(server.MemberName, StringComparison.Ordinal));
-        Assert.Contains("follows", LineOf(first), StringComparison.Ordinal);
-        Assert.Contains("does not answer", LineOf(servers[1]), StringComparison.Ordinal);
-        Assert.Contains("leads", LineOf(servers[2]), StringComparison.Ordinal);
+        Assert.Contains("follower", LineOf(first), StringComparison.Ordinal);
+        Assert.Contains("does not respond", LineOf(servers[1]), StringComparison.Ordinal);
+        Assert.Contains("leader", LineOf(servers[2]), StringComparison.Ordinal);
     }
 
     [Fact]

@@ -275,7 +275,7 @@ public sealed class TlsTests : IDisposable
     [Theory]
     [Trait(Tier.Name, Tier.Native)]
     [InlineData("without a certificate", "https://127.0.0.1:1")]
-    [InlineData("belong together", "https://127.0.0.1:1", "--cert-file=x")]
+    [InlineData("must be set together", "https://127.0.0.1:1", "--cert-file=x")]
     [InlineData("x.pem cannot be used", "https://127.0.0.1:1", "--cert-file=x.pem", "--key-file=x.pem")]
     [InlineData("--trusted-ca-file", "https://127.0.0.1:1", "--auto-tls", "--client-cert-auth")]
     [InlineData("older than", "https://127.0.0.1:1", "--auto-tls", "--tls-min-version=TLS1.3", "--tls-max-version=TLS1.2")]

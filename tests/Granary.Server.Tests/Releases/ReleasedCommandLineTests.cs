@@ -2,6 +2,7 @@ using System.CommandLine;
 using System.CommandLine.Parsing;
 using System.Text.Json;
 using System.Text.Json.Serialization;
+using Granary.Server.Commands;
 using Granary.Server.Configuration;
 
 namespace Granary.Server.Tests.Releases;
@@ -34,7 +35,7 @@ public sealed class ReleasedCommandLineTests : IDisposable
     {
         foreach (var arguments in (string[][])[[flag.Argument], ["serve", flag.Argument]])
         {
-            Assert.Equal([NameAndValue(flag.Argument)], CommandLine.ServerFlagsOf(Parse(arguments)).Flags);
+            Assert.Equal([NameAndValue(flag.Argument)], ServeCommand.FlagsOf(Parse(arguments)).Flags);
         }
     });
 
@@ -95,7 +96,7 @@ public sealed class ReleasedCommandLineTests : IDisposable
     // As JSON, because the options contain lists, which records compare by reference.
     private static string Options(string[] arguments, Dictionary<string, string>? environment = null)
     {
-        var (flags, configFile) = CommandLine.ServerFlagsOf(Parse(arguments));
+        var (flags, configFile) = ServeCommand.FlagsOf(Parse(arguments));
         return JsonSerializer.Serialize(Settings.Read(flags, configFile, environment ?? [], warn: static _ => { }), Json);
     }
 

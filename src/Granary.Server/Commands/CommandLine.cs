@@ -1,0 +1,86 @@
+using System.CommandLine;
+using System.CommandLine.Help;
+using Granary.Server.Configuration;
+using Granary.Server.Hosting;
+
+namespace Granary.Server.Commands;
+
+/// <summary>Parses the arguments of <c>granary</c> and runs the command that they select.</summary>
+internal static class CommandLine
+{
+    private const int UsageExitCode = 2;
+    private const string VersionFlag = "--version";
+
+    /// <summary>Guesses from the first argument, without parsing, whether the arguments start a server.</summary>
+    public static bool Serves(string[] args) => args is [] or [ServeCommand.Name, ..] or [['-', ..], ..];
+
+    /// <param name="args">The program's arguments.</param>
+    /// <param name="configureSilo">Adds an embedding application's grains and services to the silo.</param>
+    /// <returns>The exit code.</returns>
+    public static async Task<int> Run(string[] args, Action<ISiloBuilder>? configureSilo = null)
+    {
+        args = args is ["help", .. var topic] ? [.. topic, "--help"] : args;
+        var parsed = Parse(args, configureSilo);
+        var version = parsed.RootCommandResult.Command.Options.OfType<Option<bool>>().Single(static option => option.Name == VersionFlag);
+        if (parsed.GetValue(version))
+        {
+            PrintVersion();
+            return 0;
+        }
+
+        if (UsageErrors.Of(parsed, args) is { } error)
+        {
+            var command = parsed.CommandResult.Command;
+            var standardError = command is RootCommand or { Name: ServeCommand.Name } ? ServeCommand.StandardErrorOf(parsed) : new StandardError(LogFormat.Text);
+            standardError.Fail(error);
+            standardError.Tell($"run \"{PathOf(command)} --help\" for usage");
+            return UsageExitCode;
+        }
+
+        // The library would handle signals only after the command's first await.
+        using var termination = new Termination(GranaryServer.ExitTimeout);
+        return await parsed.InvokeAsync(
+            new InvocationConfiguration { EnableDefaultExceptionHandler = false, ProcessTerminationTimeout = null }, termination.Requested);
+    }
+
+    /// <summary>Parses the arguments without running the command.</summary>
+    public static ParseResult Parse(string[] args, Action<ISiloBuilder>? configureSilo = null)
+    {
+        var root = new RootCommand();
+        var serve = new Command(ServeCommand.Name);
+        ServeCommand.AddTo(root, configureSilo);
+        ServeCommand.AddTo(serve, configureSilo);
+
+        var version = new Command("version", "Print the version of Granary, and the etcd version that it reports to clients.");
+        version.SetAction(static _ => PrintVersion());
+
+        // Run turns "help" into --help when it comes first. The command exists for completion and suggestions.
+        var help = new Command("help", "Show the flags of a command.");
+        help.SetAction(static _ => Parse(["--help"]).Invoke());
+
+        foreach (var command in (Command[])[serve, StatusCommand.Create(), SnapshotCommand.Create(), ImportCommand.Create(), CheckCommand.Create(), CompletionCommand.Create(), version, help])
+        {
+            root.Subcommands.Add(command);
+        }
+
+        var helpOption = root.Options.OfType<HelpOption>().Single();
+        helpOption.Action = new HelpScreens((HelpAction)helpOption.Action!);
+        root.Options.Remove(root.Options.OfType<VersionOption>().Single());
+        root.Options.Add(new Option<bool>(VersionFlag));
+        return root.Parse([.. args.Select(DoubleDash)]);
+    }
+
+    /// <summary>Gives a long flag its second dash, because etcd also accepts one.</summary>
+    public static string DoubleDash(string arg) =>
+        arg.Length > 2 && arg[0] == '-' && arg[1] != '-' && char.IsAsciiLetter(arg[1]) ? "-" + arg : arg;
+
+    // Tools that manage etcd parse the first line.
+    private static void PrintVersion()
+    {
+        Console.WriteLine($"etcd Version: {ProductVersion.Etcd}");
+        Console.WriteLine($"Granary Version: {ProductVersion.Granary}");
+        Console.WriteLine($".NET Version: {Environment.Version}");
+    }
+
+    private static string PathOf(Command command) => command.Parents.OfType<Command>().FirstOrDefault() is { } parent ? $"{PathOf(parent)} {command.Name}" : "granary";
+}

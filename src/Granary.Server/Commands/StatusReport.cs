@@ -1,0 +1,69 @@
+using System.Globalization;
+using System.Text.Json.Nodes;
+using Granary.Protos;
+using Spectre.Console;
+
+namespace Granary.Server.Commands;
+
+/// <summary>The status of one server, as a table or as JSON.</summary>
+/// <param name="Address">The server's URL.</param>
+/// <param name="Status">Its response.</param>
+/// <param name="GranaryVersion">Its Granary version; null for etcd and for a release that does not report it.</param>
+internal sealed record StatusReport(string Address, StatusResponse Status, string? GranaryVersion)
+{
+    public bool IsHealthy => Status.Errors.Count == 0;
+
+    public Table ToTable()
+    {
+        var table = new Table().Border(TableBorder.Rounded).HideHeaders().AddColumns("field", "value");
+        Row("endpoint", new Text(Address));
+        Row("health", new Markup(IsHealthy ? "[green]healthy[/]" : string.Join('\n', Status.Errors.Select(static error => $"[red]{Markup.Escape(error.Trim())}[/]"))));
+        Row("member", new Text(Hex(Status.Header.MemberId)));
+        Row("cluster", new Text(Hex(Status.Header.ClusterId)));
+        if (GranaryVersion is not null)
+        {
+            Row("Granary version", new Text(GranaryVersion));
+        }
+
+        Row("etcd version", new Text($"{Status.Version} (storage {Status.StorageVersion})"));
+        Row("revision", new Text(Status.Header.Revision.ToString("N0", CultureInfo.InvariantCulture)));
+        Row("term, index", new Text($"{Status.RaftTerm}, {Status.RaftAppliedIndex}"));
+        Row("store", new Text($"{ByteSize.Text(Status.DbSize)}, of which {ByteSize.Text(Status.DbSizeInUse)} in use"));
+        Row("quota", new Markup(Quota()));
+        return table;
+
+        void Row(string field, Spectre.Console.Rendering.IRenderable value) => table.AddRow(new Markup($"[grey]{field}[/]"), value);
+    }
+
+    public string ToJson() => new JsonObject
+    {
+        ["endpoint"] = Address,
+        ["healthy"] = IsHealthy,
+        ["errors"] = new JsonArray([.. Status.Errors.Select(static error => (JsonNode)error.Trim())]),
+        ["memberId"] = Hex(Status.Header.MemberId),
+        ["clusterId"] = Hex(Status.Header.ClusterId),
+        ["version"] = Status.Version,
+        ["granaryVersion"] = GranaryVersion,
+        ["storageVersion"] = Status.StorageVersion,
+        ["revision"] = Status.Header.Revision,
+        ["term"] = Status.RaftTerm,
+        ["index"] = Status.RaftAppliedIndex,
+        ["dbSize"] = Status.DbSize,
+        ["dbSizeInUse"] = Status.DbSizeInUse,
+        ["dbSizeQuota"] = Status.DbSizeQuota,
+    }.ToJsonString();
+
+    private static string Hex(ulong id) => id.ToString("x", CultureInfo.InvariantCulture);
+
+    private string Quota()
+    {
+        if (Status.DbSizeQuota <= 0)
+        {
+            return "none";
+        }
+
+        var used = (double)Status.DbSize / Status.DbSizeQuota;
+        var color = used < 0.6 ? "green" : used < 0.8 ? "yellow" : "red";
+        return $"[{color}]{used.ToString("P1", CultureInfo.InvariantCulture)}[/] of {ByteSize.Text(Status.DbSizeQuota)}";
+    }
+}
