@@ -13,7 +13,7 @@ public sealed class HttpPageTests
     {
         await Repository.Tool("get-curl", Stop);
         await using var server = await Server.Start(Product.Granary, Stop, "--engine=memory");
-        var examples = Examples(await File.ReadAllTextAsync(Path.Combine(Repository.Root, "silo-config", "http.md"), Stop));
+        var examples = Examples(await File.ReadAllTextAsync(Path.Combine(Repository.Root, "docs", "guides", "http.md"), Stop));
         Assert.True(examples.Count > 4, "the page has no examples");
         foreach (var (command, shown) in examples)
         {

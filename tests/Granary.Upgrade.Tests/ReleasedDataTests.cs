@@ -66,7 +66,7 @@ public sealed class ReleasedDataTests
             Assert.True(
                 supported.SequenceEqual(covered),
                 $"The steps and the current format are [{string.Join(", ", supported)}], but there are '{name}' fixtures of [{string.Join(", ", covered)}]. " +
-                "See \"Changing the format\" in src/README.md.");
+                "See \"Changing the format\" in docs/internals/formats.md.");
         }
     }
 
