@@ -28,10 +28,16 @@ internal sealed partial record GatewayAnswer(int Status, string Headers, string 
         // So that nobody relies on it, that library puts a blank behind commas, or not, and one of two blanks behind its name.
         body = Texts().Replace(body, static match => match.Value == ", " ? "," : match.Value).Replace("proto:\u00a0", "proto: ", StringComparison.Ordinal);
 
+        // A syntax error has etcd's status and code, but not Go's wording.
+        body = SyntaxErrors().Replace(body, "\"invalid character\"");
+
         // Granary has the names of both generations of gateways in its errors: those of this one must say what the other ones say.
         body = BothErrors().Replace(body, "{$2:$1}");
         return BothStreamErrors().Replace(body, "{\"error\":{$1}}");
     }
+
+    [GeneratedRegex(""" "invalid\ character\ (?:[^"\\]|\\.)*" """, RegexOptions.IgnorePatternWhitespace)]
+    private static partial Regex SyntaxErrors();
 
     // Who answers, and when it was founded.
     [GeneratedRegex("""("(?:cluster_id|member_id|raft_term)"):"\d+" """, RegexOptions.IgnorePatternWhitespace)]

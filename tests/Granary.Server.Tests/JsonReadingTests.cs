@@ -74,6 +74,25 @@ public sealed class JsonReadingTests
     public void Text_that_is_no_unicode_is_refused(string latin1) => Assert.Throws<MalformedJsonException>(
         () => JsonMessageReader.Read(Encoding.Latin1.GetBytes(latin1), PutRequest.Descriptor));
 
+    [Theory]
+    [InlineData("{\"key\" 1", "line 1, byte 8")]
+    [InlineData("{\"a\":\"}\\\"\",\n x", "line 2, byte 2")]
+    [InlineData("[", "unexpected token [")]
+    public async Task A_syntax_error_is_located_while_the_stream_stays_open(string start, string expected)
+    {
+        var open = new Pipe();
+        await open.Writer.WriteAsync(Encoding.UTF8.GetBytes(start), Stop);
+        var refused = await Assert.ThrowsAsync<MalformedJsonException>(async () => await new JsonObjectReader(open.Reader, 1 << 20).Next(Stop));
+        Assert.EndsWith(expected, refused.Message, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task Braces_and_escapes_in_a_string_do_not_end_an_object()
+    {
+        const string json = """{"a":"}\"}{\\","b":{"\\":[{}]}}""";
+        Assert.Equal([json, json], await Objects(Encoding.UTF8.GetBytes(json + json), chunk: 1));
+    }
+
     [Fact]
     public async Task An_object_beyond_the_bound_is_not_read_to_its_end()
     {

@@ -29,7 +29,7 @@ internal static class JsonMessageReader
         }
         catch (JsonException)
         {
-            // The scanner has let it pass: nothing is wrong with it but its depth.
+            // JsonObjectReader has validated the syntax, so only the depth can be wrong.
             throw MalformedJsonException.At(json, reader.BytesConsumed, "exceeded max depth");
         }
         catch (InvalidOperationException)

@@ -1,90 +1,93 @@
 using System.Buffers;
 using System.IO.Pipelines;
 using System.Text;
+using System.Text.Json;
 
 namespace Granary.Server.Gateway;
 
-/// <summary>
-/// Cuts a body into the JSON objects that stand one behind the other in it, as soon as each is complete. Looks at every byte once,
-/// however small the pieces are in which it comes.
-/// </summary>
-/// <param name="body">The body.</param>
-/// <param name="maxBytes">Bytes of one object at most.</param>
+/// <summary>Splits a request body into consecutive JSON objects, and returns each as soon as it is complete.</summary>
+/// <remarks>
+/// <see cref="Utf8JsonReader"/> validates the syntax. It cannot resume inside a token, so running it on every chunk would take quadratic time for a long
+/// string that arrives in small chunks. The end of an object is therefore found by counting braces. An incomplete object is validated only while it is
+/// short and each time its length has doubled, so that a syntax error is also reported on a stream that stays open.
+/// </remarks>
+/// <param name="body">The request body.</param>
+/// <param name="maxBytes">The maximum size of one object.</param>
 internal sealed class JsonObjectReader(PipeReader body, int maxBytes)
 {
-    /// <summary>The next object, or null at the end of the body.</summary>
-    /// <exception cref="MalformedJsonException">Something else stands there, or the body ends within an object.</exception>
-    /// <exception cref="MessageTooLargeException">The object has more bytes than it may.</exception>
+    private const int ShortBytes = 1024;
+
+    // JsonMessageReader limits the depth.
+    private static readonly JsonReaderOptions AnyDepth = new() { MaxDepth = int.MaxValue };
+
+    /// <summary>Returns the next object, or null at the end of the body.</summary>
+    /// <exception cref="MalformedJsonException">The next value is not a valid object, or the body ends inside it.</exception>
+    /// <exception cref="MessageTooLargeException">The object exceeds the maximum size.</exception>
     public async ValueTask<byte[]?> Next(CancellationToken cancellationToken)
     {
-        var scanner = new JsonScanner();
-
-        // Bytes of this object that were looked at already.
-        long looked = 0;
+        var braces = default(BraceCounter);
+        long counted = 0;
+        long validated = 0;
         while (true)
         {
             var read = await body.ReadAsync(cancellationToken);
-            var buffer = looked == 0 ? SkipWhiteSpace(read.Buffer) : read.Buffer;
-            long? end;
+            var buffer = counted == 0 ? SkipWhiteSpace(read.Buffer) : read.Buffer;
+            var (consumed, examined) = (buffer.End, buffer.End);
             try
             {
-                end = End(scanner, buffer.Slice(looked), read.IsCompleted);
-            }
-            catch (MalformedJsonException)
-            {
-                body.AdvanceTo(buffer.End);
-                throw;
-            }
-
-            if (end is not null)
-            {
-                var complete = buffer.Slice(0, looked + end.Value).ToArray();
-                body.AdvanceTo(buffer.GetPosition(looked + end.Value));
-                return complete[0] == '{' ? complete : throw NoObject(complete);
-            }
-
-            looked = buffer.Length;
-            if (looked > maxBytes)
-            {
-                body.AdvanceTo(buffer.End);
-                throw new MessageTooLargeException(looked);
-            }
-
-            body.AdvanceTo(buffer.Start, buffer.End);
-            if (read.IsCompleted)
-            {
-                return looked == 0 ? null : throw new MalformedJsonException("unexpected EOF");
-            }
-        }
-    }
-
-    /// <summary>How many bytes belong to the value that goes on here, or null when it does not end here.</summary>
-    private static long? End(JsonScanner scanner, in ReadOnlySequence<byte> part, bool isAll)
-    {
-        long position = 0;
-        foreach (var segment in part)
-        {
-            foreach (var one in segment.Span)
-            {
-                switch (scanner.Take(one))
+                if (braces.FindEnd(buffer.Slice(counted)) is { } end)
                 {
-                    case ScannedByte.Last:
-                        return position + 1;
-                    case ScannedByte.Behind:
-                        return position;
+                    var complete = buffer.Slice(0, counted + end);
+                    Validate(complete, isFinal: true);
+                    consumed = examined = complete.End;
+                    return complete.ToArray();
                 }
 
-                position++;
+                counted = buffer.Length;
+                if (counted > 0 && (counted <= ShortBytes || counted >= 2 * validated || counted > maxBytes || read.IsCompleted))
+                {
+                    // Only the end of the body can complete a number.
+                    Validate(buffer, isFinal: read.IsCompleted && char.IsAsciiDigit((char)new SequenceReader<byte>(buffer).UnreadSpan[0]));
+                    validated = counted;
+                }
+
+                if (counted > maxBytes)
+                {
+                    throw new MessageTooLargeException(counted);
+                }
+
+                if (read.IsCompleted)
+                {
+                    return counted == 0 ? null : throw new MalformedJsonException("unexpected EOF");
+                }
+
+                consumed = buffer.Start;
+            }
+            finally
+            {
+                body.AdvanceTo(consumed, examined);
             }
         }
-
-        return isAll && scanner.MayEnd ? position : null;
     }
 
-    private static MalformedJsonException NoObject(byte[] value)
+    private static void Validate(in ReadOnlySequence<byte> json, bool isFinal)
     {
-        var token = value[0] == '[' ? "[" : Encoding.UTF8.GetString(value);
-        return new MalformedJsonException($"proto: syntax error (line 1:1): unexpected token {token}");
+        var reader = new Utf8JsonReader(json, isFinal, new JsonReaderState(AnyDepth));
+        try
+        {
+            if (reader.Read() && reader.TokenType != JsonTokenType.StartObject)
+            {
+                throw new MalformedJsonException($"proto: syntax error (line 1:1): unexpected token {Encoding.UTF8.GetString(json.Slice(0, reader.BytesConsumed))}");
+            }
+
+            while (reader.Read())
+            {
+            }
+        }
+        catch (JsonException exception)
+        {
+            throw new MalformedJsonException($"invalid character in JSON at line {exception.LineNumber + 1}, byte {exception.BytePositionInLine + 1}");
+        }
     }
 
     private static ReadOnlySequence<byte> SkipWhiteSpace(ReadOnlySequence<byte> buffer)
@@ -92,5 +95,43 @@ internal sealed class JsonObjectReader(PipeReader body, int maxBytes)
         var reader = new SequenceReader<byte>(buffer);
         reader.AdvancePastAny(" \t\r\n"u8);
         return reader.UnreadSequence;
+    }
+
+    private struct BraceCounter
+    {
+        private int _depth;
+        private bool _isInString;
+        private bool _isEscaped;
+
+        /// <summary>Continues with a chunk, and returns the length up to the brace that closes the object, or null if the chunk does not have it.</summary>
+        public long? FindEnd(in ReadOnlySequence<byte> chunk)
+        {
+            long length = 0;
+            foreach (var segment in chunk)
+            {
+                foreach (var next in segment.Span)
+                {
+                    length++;
+                    if (_isInString)
+                    {
+                        (_isInString, _isEscaped) = (_isEscaped || next != '"', !_isEscaped && next == '\\');
+                    }
+                    else if (next == '"')
+                    {
+                        _isInString = true;
+                    }
+                    else if (next == '{')
+                    {
+                        _depth++;
+                    }
+                    else if (next == '}' && --_depth == 0)
+                    {
+                        return length;
+                    }
+                }
+            }
+
+            return null;
+        }
     }
 }
