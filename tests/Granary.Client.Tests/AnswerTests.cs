@@ -97,6 +97,18 @@ public sealed class AnswerTests : IAsyncLifetime
     }
 
     [Theory]
+    [InlineData("0000000000", null)]
+    [InlineData("", "0")]
+    public async Task A_read_with_an_incomplete_response_is_retried(string body, string? status)
+    {
+        var calls = 0;
+        var complete = Framed(new RangeResponse { Header = new ResponseHeader() });
+        _answer = context => ++calls == 1 ? Answer(context, Convert.FromHexString(body), status) : Answer(context, complete, "0");
+        Assert.Null(await _client.GetAsync("a", Stop));
+        Assert.Equal(2, calls);
+    }
+
+    [Theory]
     [InlineData(0)]
     [InlineData(1018)]
     [InlineData(1019)]

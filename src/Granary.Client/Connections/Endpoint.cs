@@ -11,12 +11,11 @@ internal sealed class Endpoint : IDisposable
 
     public Endpoint(string address, GranaryClientOptions options)
     {
-        // With our own HttpClient, a stream that finds no connection opens one itself, without gRPC's reconnect backoff.
-        var handler = Handler(options);
-        var client = new HttpClient(handler) { Timeout = Timeout.InfiniteTimeSpan };
-        Unary = new UnaryCalls(new HttpMessageInvoker(handler, disposeHandler: false), new Uri(address), options.ConnectTimeout);
+        // With our own HttpClient, a call that finds no connection opens one itself, without gRPC's reconnect backoff.
+        var client = new HttpClient(Handler(options)) { Timeout = Timeout.InfiniteTimeSpan };
         _channel = GrpcChannel.ForAddress(address, new GrpcChannelOptions { HttpClient = client, DisposeHttpClient = true, MaxReceiveMessageSize = null, MaxSendMessageSize = null });
         Streams = _channel.CreateCallInvoker();
+        Unary = new UnaryCalls(Streams, options.ConnectTimeout);
         Maintenance = new Protos.Maintenance.MaintenanceClient(Streams);
     }
 

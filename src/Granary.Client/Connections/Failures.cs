@@ -7,7 +7,7 @@ namespace Granary.Client.Connections;
 internal static class Failures
 {
     /// <summary>Whether the server is unavailable, so that another endpoint or a later retry may succeed.</summary>
-    public static bool IsOfServer(RpcException exception) => exception.StatusCode == StatusCode.Unavailable || IsOfWire(exception);
+    public static bool IsOfServer(RpcException exception) => exception.StatusCode == StatusCode.Unavailable || IsOfTransport(exception);
 
     /// <summary>Whether the request needs the leader and this server is not the leader. The request had no effect.</summary>
     public static bool IsForLeader(RpcException exception) =>
@@ -43,7 +43,7 @@ internal static class Failures
             : Tokens.IsAboutToken(reason) ? StatusCode.Unauthenticated : StatusCode.OutOfRange,
         mayHaveHappened: false);
 
-    // Transport failures map to various statuses, but carry an exception; a status from the server does not.
-    private static bool IsOfWire(RpcException exception) =>
+    /// <summary>Whether the transport failed. That maps to various statuses, but carries an exception, which a status from the server does not.</summary>
+    public static bool IsOfTransport(RpcException exception) =>
         exception.Status.DebugException is HttpRequestException or IOException or SocketException || IsConnectTimeout(exception.Status.DebugException);
 }

@@ -1,18 +1,23 @@
 using Google.Protobuf;
 using Granary.Protos;
+using Grpc.Core;
 
 namespace Granary.Client.Connections;
 
-/// <summary>A method of the API with one request and one answer.</summary>
-/// <param name="Name">Service and method, <c>KV/Range</c>.</param>
-/// <param name="Kind">What may be done when there is no answer.</param>
-/// <param name="Answers">Reads an answer.</param>
-internal sealed record UnaryMethod<TRequest, TResponse>(string Name, CallKind Kind, MessageParser<TResponse> Answers)
+/// <summary>A method of the API with one request and one response.</summary>
+/// <param name="Name">The service and the method, such as <c>KV/Range</c>.</param>
+/// <param name="Kind">Whether a call without a response may be retried.</param>
+/// <param name="Parser">Parses the response.</param>
+internal sealed record UnaryMethod<TRequest, TResponse>(string Name, CallKind Kind, MessageParser<TResponse> Parser)
     where TRequest : IMessage
     where TResponse : IMessage<TResponse>
 {
-    /// <summary>Its path on the wire.</summary>
-    public string Path { get; } = "/etcdserverpb." + Name;
+    public Method<OutgoingRequest, TResponse> Grpc { get; } = new(
+        MethodType.Unary,
+        $"etcdserverpb.{Name.Split('/')[0]}",
+        Name.Split('/')[1],
+        OutgoingRequest.Marshaller,
+        Marshallers.Create<TResponse>(static (_, _) => throw new NotSupportedException(), context => Parser.ParseFrom(context.PayloadAsReadOnlySequence())));
 }
 
 /// <summary>The methods that the client calls.</summary>
@@ -39,7 +44,7 @@ internal static class UnaryMethods
     public static readonly UnaryMethod<LeaseRevokeRequest, LeaseRevokeResponse> LeaseRevoke =
         new("Lease/LeaseRevoke", CallKind.RepeatableWrite, LeaseRevokeResponse.Parser);
 
-    /// <summary>A stream that ends after its first request, and therefore after its first answer: on the wire it is no other than those.</summary>
+    /// <summary>A stream with one request has one response, so on the wire it equals a unary call.</summary>
     public static readonly UnaryMethod<LeaseKeepAliveRequest, LeaseKeepAliveResponse> LeaseKeepAlive =
         new("Lease/LeaseKeepAlive", CallKind.RepeatableWrite, LeaseKeepAliveResponse.Parser);
 
@@ -76,7 +81,7 @@ internal static class UnaryMethods
     public static readonly UnaryMethod<HashKVRequest, HashKVResponse> HashKV =
         new("Maintenance/HashKV", CallKind.Read, HashKVResponse.Parser);
 
-    /// <summary>It takes as long as it takes: asked again, another server would do it too.</summary>
+    /// <summary>Not retried, because a retry would also defragment another server.</summary>
     public static readonly UnaryMethod<DefragmentRequest, DefragmentResponse> Defragment =
         new("Maintenance/Defragment", CallKind.Write, DefragmentResponse.Parser);
 

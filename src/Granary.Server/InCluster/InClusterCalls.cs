@@ -62,9 +62,9 @@ internal sealed class InClusterCalls : ICalls
         {
             try
             {
-                using var call = new InClusterCall(method.Path, _caller, deadline, ends.Token);
+                using var call = new InClusterCall(method.Grpc.FullName, _caller, deadline, ends.Token);
                 var response = await _methods.Call(method, request, call).ConfigureAwait(false);
-                Called(method.Name, method.Path, start, attempt, StatusCode.OK);
+                Called(method.Name, method.Grpc.FullName, start, attempt, StatusCode.OK);
                 return response;
             }
             catch (RpcException exception)
@@ -83,7 +83,7 @@ internal sealed class InClusterCalls : ICalls
                     ? new RpcException(new Status(StatusCode.DeadlineExceeded, CallErrors.DeadlineExceeded))
                     : exception;
                 activity?.SetStatus(ActivityStatusCode.Error, told.Status.Detail);
-                Called(method.Name, method.Path, start, attempt, told.StatusCode);
+                Called(method.Name, method.Grpc.FullName, start, attempt, told.StatusCode);
                 throw Failures.Exception(told, mayHaveHappened: method.Kind != CallKind.Read && mayBeDone);
             }
         }
