@@ -45,6 +45,7 @@ public sealed class AnswerTests : IAsyncLifetime
     [InlineData(401, StatusCode.Unauthenticated)]
     [InlineData(403, StatusCode.PermissionDenied)]
     [InlineData(404, StatusCode.Unimplemented)]
+    [InlineData(431, StatusCode.Unknown)]
     [InlineData(307, StatusCode.Unknown)]
     [InlineData(200, StatusCode.Unknown)]
     [InlineData(503, StatusCode.Unavailable)]

@@ -30,6 +30,9 @@ internal sealed class UnaryCalls(CallInvoker invoker, TimeSpan connectTimeout) :
 
         var outgoing = new OutgoingRequest(request);
         using var cancellation = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
+
+        // The deadline informs the server, but follows the wall clock. This timer is monotonic.
+        cancellation.CancelAfter(timeout);
         using var connecting = new CancellationTokenSource(connectTimeout);
         using var registration = connecting.Token.Register(() =>
         {
@@ -49,7 +52,7 @@ internal sealed class UnaryCalls(CallInvoker invoker, TimeSpan connectTimeout) :
             throw exception.Status switch
             {
                 { StatusCode: StatusCode.Cancelled or StatusCode.DeadlineExceeded } when outgoing.TryAbandon() => NotSent(ConnectTimedOut),
-                { StatusCode: StatusCode.DeadlineExceeded, Detail: "" } =>
+                { StatusCode: StatusCode.Cancelled or StatusCode.DeadlineExceeded } status when cancellation.IsCancellationRequested || status is { StatusCode: StatusCode.DeadlineExceeded, Detail: "" } =>
                     Failure(StatusCode.DeadlineExceeded, string.Create(CultureInfo.InvariantCulture, $"The server did not respond within {timeout.TotalSeconds:0.###} s.")),
                 { DebugException: { } cause } when Failures.IsOfTransport(exception) =>
                     Failure(StatusCode.Unavailable, Failures.IsConnectTimeout(cause) ? ConnectTimedOut : cause.Message, cause),
@@ -57,6 +60,7 @@ internal sealed class UnaryCalls(CallInvoker invoker, TimeSpan connectTimeout) :
                 // Only the library's texts identify these cases. An incomplete response is worth a retry on another endpoint.
                 { Detail: "No grpc-status found on response." } => Failure(StatusCode.Unavailable, "The response was truncated: it has no gRPC status."),
                 { Detail: "Failed to deserialize response message." } => Failure(StatusCode.Unavailable, "The server ended the call without a response."),
+                { Detail: "Bad gRPC response. HTTP status code: 431" } => Failure(StatusCode.Unknown, exception.Status.Detail),
                 { StatusCode: StatusCode.Cancelled, Detail: var detail } when detail.StartsWith("Bad gRPC response.", StringComparison.Ordinal) =>
                     Failure(StatusCode.Unknown, $"The server's response has HTTP status 200, but is not gRPC. {detail}"),
                 _ => exception,
