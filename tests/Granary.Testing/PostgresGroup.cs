@@ -108,13 +108,21 @@ public sealed class PostgresGroup : IAsyncDisposable
         return leader!;
     }
 
-    /// <summary>Starts those that do not run, as whoever looks after them would.</summary>
+    /// <summary>Restarts the stopped members as an operator would. A removed member rejoins with an empty data directory.</summary>
     public async Task Mend(CancellationToken cancellationToken)
     {
         foreach (var server in _servers.Where(static server => !server.IsRunning))
         {
             await server.Kill(cancellationToken);
-            await server.StartAgain(cancellationToken);
+            try
+            {
+                await server.StartAgain(cancellationToken);
+            }
+            catch (InvalidOperationException) when (server.Log.TrimEnd().Split('\n')[^1].Contains("permanently removed from the cluster", StringComparison.Ordinal))
+            {
+                Directory.Delete(server.DataDirectory, recursive: true);
+                await server.StartAgain(cancellationToken);
+            }
         }
     }
 
