@@ -52,8 +52,9 @@ public sealed class StatusCommandTests
         var status = await Tool.End(Tool.StartGranary(environment, ["status", "--json"]), Stop);
         Assert.Equal(1, status.ExitCode);
         Assert.Contains($"{down} does not respond", status.Error, StringComparison.Ordinal);
-        using var json = JsonDocument.Parse(status.Output);
-        Assert.Equal(ProductVersion.Granary, json.RootElement.GetProperty("granaryVersion").GetString());
+        var lines = status.Output.Trim().Split('\n').Select(static line => JsonElement.Parse(line)).ToList();
+        Assert.Equal([false, true], lines.Select(static line => line.GetProperty("healthy").GetBoolean()));
+        Assert.Equal(ProductVersion.Granary, lines[1].GetProperty("granaryVersion").GetString());
 
         // The flag wins, and then etcdctl's user is not sent: this server would reject a login.
         status = await Tool.End(Tool.StartGranary([.. environment, ("ETCDCTL_USER", "ann:secret")], ["status", "--endpoints", server.Address]), Stop);

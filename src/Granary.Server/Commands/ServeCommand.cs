@@ -10,7 +10,7 @@ internal static class ServeCommand
 {
     public const string Name = "serve";
 
-    public const string ConfigFileHelp = "YAML file whose keys are flag names. If it is given, all other flags and environment variables are ignored.";
+    public const string ConfigFileHelp = "YAML file whose keys are flag names. If it is given, the other flags and their environment variables are ignored.";
 
     /// <summary>Returns the server flags that a command line sets, by name without dashes, and the configuration file that it names.</summary>
     public static (Dictionary<string, string> Flags, string? ConfigFile) FlagsOf(ParseResult parsed)

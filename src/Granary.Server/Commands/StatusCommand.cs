@@ -23,7 +23,8 @@ internal static class StatusCommand
     {
         var endpoints = new Option<string>("--endpoints", "--endpoint")
         {
-            Description = $"Servers to check, comma-separated, each HOST:PORT or a URL. [default: ETCDCTL_ENDPOINTS, or {DefaultEndpoint}]",
+            Description = $"Servers to check, comma-separated, each HOST:PORT or a URL. [default: ETCDCTL_ENDPOINTS, or {DefaultEndpoint}] "
+                + "With ETCDCTL_ENDPOINTS, the credentials default to ETCDCTL_USER, ETCDCTL_PASSWORD, ETCDCTL_CACERT, ETCDCTL_CERT and ETCDCTL_KEY.",
             HelpName = "ENDPOINT,...",
         };
         var json = new Option<bool>("--json") { Description = "Print one line of JSON for each endpoint." };
@@ -46,18 +47,12 @@ internal static class StatusCommand
             var exitCode = 0;
             foreach (var target in targets)
             {
-                // An endpoint that fails does not hide the others.
-                exitCode = Math.Max(exitCode, await CommandErrors.Run(() => Report(target, Reach, parsed.GetValue(json), targets.Length == 1, cancellationToken), cancellationToken));
-                if (cancellationToken.IsCancellationRequested)
-                {
-                    break;
-                }
+                // etcdctl's credentials belong to etcdctl's cluster, and are not sent to endpoints on the command line.
+                var options = inherited is null ? credentials.Read(parsed, target) : WithEtcdctlCredentials(credentials.Read(parsed, target));
+                exitCode = Math.Max(exitCode, await Report(options, parsed.GetValue(json), listMembers: targets.Length == 1, cancellationToken));
             }
 
             return exitCode;
-
-            // etcdctl's credentials belong to etcdctl's endpoints, and are not sent to others.
-            EndpointOptions Reach(string endpoint) => inherited is null ? credentials.Read(parsed, endpoint) : WithEtcdctlCredentials(credentials.Read(parsed, endpoint));
         }, cancellationToken));
         return command;
     }
@@ -66,9 +61,11 @@ internal static class StatusCommand
 
     private static EndpointOptions WithEtcdctlCredentials(EndpointOptions options)
     {
+        // For a user without a password, etcdctl would prompt. This command continues without a user.
+        var user = Etcdctl("USER") is { } name && Etcdctl("PASSWORD") is { } password ? $"{name}:{password}" : Etcdctl("USER");
         var inherited = options with
         {
-            User = options.User ?? (Etcdctl("USER") is { } user && Etcdctl("PASSWORD") is { } password ? $"{user}:{password}" : Etcdctl("USER")),
+            User = options.User ?? (user?.Contains(':', StringComparison.Ordinal) is true ? user : null),
             AuthorityFile = options.AuthorityFile ?? Etcdctl("CACERT"),
             CertificateFile = options.CertificateFile ?? Etcdctl("CERT"),
             KeyFile = options.KeyFile ?? Etcdctl("KEY"),
@@ -79,16 +76,16 @@ internal static class StatusCommand
         return impliesTls ? inherited with { Endpoint = $"https://{options.Endpoint}" } : inherited;
     }
 
-    private static async Task<int> Report(string endpoint, Func<string, EndpointOptions> reach, bool asJson, bool listMembers, CancellationToken cancellationToken)
+    private static async Task<int> Report(EndpointOptions options, bool asJson, bool listMembers, CancellationToken cancellationToken)
     {
         using var timeout = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
         timeout.CancelAfter(Timeout);
         try
         {
-            using var server = await EtcdEndpoint.Connect(reach(endpoint), timeout.Token);
+            using var server = await EtcdEndpoint.Connect(options, timeout.Token);
             if (await Fetch(server, timeout.Token) is not { } report)
             {
-                return await ReportAnonymously(server, timeout.Token);
+                return await ReportAnonymously(server, asJson, timeout.Token);
             }
 
             if (asJson)
@@ -104,7 +101,7 @@ internal static class StatusCommand
                 }
 
                 AnsiConsole.Write(report.ToTable());
-                if (listMembers && await MembersStatus.Of(server, reach, timeout.Token) is { } members)
+                if (listMembers && await MembersStatus.Of(server, url => ForMember(options, url), timeout.Token) is { } members)
                 {
                     AnsiConsole.Write(members);
                 }
@@ -112,13 +109,27 @@ internal static class StatusCommand
 
             return report.IsHealthy ? 0 : 1;
         }
-        catch (RpcException exception) when (exception.StatusCode is StatusCode.Unavailable or StatusCode.Cancelled && !cancellationToken.IsCancellationRequested)
+        catch (RpcException exception) when (!cancellationToken.IsCancellationRequested)
         {
-            throw new SettingsException(timeout.IsCancellationRequested
-                ? $"{endpoint} does not respond within {Timeout.TotalSeconds} seconds"
-                : $"{endpoint} does not respond: {ConnectionFailure.Of(exception)}");
+            // An endpoint that fails does not hide the others.
+            var error = timeout.IsCancellationRequested ? $"does not respond within {Timeout.TotalSeconds} seconds"
+                : exception.StatusCode is StatusCode.Unavailable or StatusCode.Cancelled ? $"does not respond: {ConnectionFailure.Of(exception)}"
+                : $"failed: {ConnectionFailure.Of(exception)}";
+            await Console.Error.WriteLineAsync($"granary: {options.Endpoint} {error}");
+            if (asJson)
+            {
+                Console.WriteLine(StatusReport.BriefJson(options.Endpoint, error));
+            }
+
+            return 1;
         }
     }
+
+    // A password that was meant for a TLS endpoint is not sent in plaintext to a member that advertises http.
+    private static EndpointOptions ForMember(EndpointOptions options, string url) =>
+        options with { Endpoint = url, User = IsTls(options.Endpoint) && !IsTls(url) ? null : options.User };
+
+    private static bool IsTls(string endpoint) => endpoint.StartsWith("https://", StringComparison.OrdinalIgnoreCase);
 
     /// <summary>Returns the server's status, or null if the server requires a user and none was given.</summary>
     private static async Task<StatusReport?> Fetch(EtcdEndpoint server, CancellationToken cancellationToken)
@@ -137,11 +148,13 @@ internal static class StatusCommand
     }
 
     // Without a user, only the gRPC health check is available.
-    private static async Task<int> ReportAnonymously(EtcdEndpoint server, CancellationToken cancellationToken)
+    private static async Task<int> ReportAnonymously(EtcdEndpoint server, bool asJson, CancellationToken cancellationToken)
     {
         var health = await server.Health.CheckAsync(new HealthCheckRequest(), cancellationToken: cancellationToken);
         var isServing = health.Status == HealthCheckResponse.Types.ServingStatus.Serving;
-        Console.WriteLine($"{server.Address} {(isServing ? "is serving" : "is not serving")}. Authentication is enabled, so details need --user NAME:PASSWORD");
+        Console.WriteLine(asJson
+            ? StatusReport.BriefJson(server.Address, isServing ? null : "is not serving")
+            : $"{server.Address} {(isServing ? "is serving" : "is not serving")}. Authentication is enabled, so details need --user NAME:PASSWORD");
         return isServing ? 0 : 1;
     }
 

@@ -13,6 +13,14 @@ internal sealed record StatusReport(string Address, StatusResponse Status, strin
 {
     public bool IsHealthy => Status.Errors.Count == 0;
 
+    /// <summary>Returns the JSON for a server whose details are unavailable.</summary>
+    public static string BriefJson(string endpoint, string? error) => new JsonObject
+    {
+        ["endpoint"] = endpoint,
+        ["healthy"] = error is null,
+        ["errors"] = error is null ? new JsonArray() : new JsonArray((JsonNode)error),
+    }.ToJsonString();
+
     public Table ToTable()
     {
         var table = new Table().Border(TableBorder.Rounded).HideHeaders().AddColumns("field", "value");

@@ -13,6 +13,9 @@ internal static class UsageErrors
         "downgrade", "auth", "user", "role",
     ];
 
+    // Flags with a value that may precede a command of etcdctl.
+    private static readonly string[] EtcdctlFlags = ["endpoints", "user", "password", "cacert", "cert", "key", "write-out", "w", "dial-timeout", "command-timeout"];
+
     /// <summary>Returns the error message, or null if the command line can be run.</summary>
     public static string? Of(ParseResult parsed, string[] args)
     {
@@ -35,7 +38,7 @@ internal static class UsageErrors
             return $"argument {Math.Max(rejected, postgres) + 1} is not a known flag. It is not shown, because it may be part of a connection string, which needs quotes if it has spaces";
         }
 
-        return EtcdctlCommand(command, unmatched) is { } name
+        return EtcdctlCommand(args) is { } name
             ? $"\"{name}\" is a command of etcdctl, which works with Granary. Run: etcdctl {(HasCredentials(args) ? $"{name} ..." : string.Join(' ', args.Select(Quoted)))}"
             : message;
     }
@@ -55,11 +58,11 @@ internal static class UsageErrors
 
     private static string Suggestion(string typed, IEnumerable<string> known) => Spelling.Closest(typed, known) is { } name ? $"; did you mean {name}?" : "";
 
-    private static string? EtcdctlCommand(Command command, IReadOnlyList<string> unmatched) => command switch
+    private static string? EtcdctlCommand(string[] args) => args switch
     {
-        // etcdctl's global flags, such as --endpoints, may precede its command.
-        RootCommand when unmatched is [var first, ..] && (first.StartsWith('-') || EtcdctlCommands.Contains(first)) => unmatched.FirstOrDefault(EtcdctlCommands.Contains),
-        { Name: "snapshot" } when unmatched is ["save", ..] => "snapshot save",
+        [var name, ..] when EtcdctlCommands.Contains(name) => name,
+        ["snapshot", "save", ..] => "snapshot save",
+        [['-', ..] flag, .. var rest] when EtcdctlFlags.Contains(FlagName(flag)) => EtcdctlCommand(flag.Contains('=', StringComparison.Ordinal) || rest is [] ? rest : rest[1..]),
         _ => null,
     };
 
