@@ -1,11 +1,11 @@
 namespace Granary.Log.Commits;
 
-/// <summary>What became of a batch that was not in error.</summary>
+/// <summary>The outcome of a batch that did not fail with an error.</summary>
 public enum AppendOutcome
 {
     /// <summary>Durable and applied.</summary>
     Committed,
 
-    /// <summary>A fact that it rested on has changed; nothing of it is in the log. Evaluate it anew.</summary>
+    /// <summary>The batch conflicts: state that it depends on has changed. None of it is in the log, and it must be re-evaluated.</summary>
     Refused,
 }

@@ -9,12 +9,12 @@ using Microsoft.Extensions.Logging;
 namespace Granary.Log.Commits;
 
 /// <summary>
-/// Orders, makes durable and applies: one thread takes whatever waits, gives it indexes and revisions, flushes once for all of it,
-/// applies it to the replica and answers. Nothing is answered or visible before it is durable.
+/// Orders, persists and applies writes. One thread takes all pending records, assigns their indexes and revisions, flushes them together,
+/// applies them to the replica and responds. Nothing is acknowledged or visible before it is durable.
 /// </summary>
 public sealed partial class CommitLog : ICommitLog, IDisposable
 {
-    // How often it is looked for room.
+    // How often to check for disk space during a shortage.
     private static readonly TimeSpan ShortageCheckInterval = TimeSpan.FromSeconds(1);
 
     private static readonly TimeSpan FullStoreRetryInterval = TimeSpan.FromMilliseconds(100);
@@ -63,10 +63,10 @@ public sealed partial class CommitLog : ICommitLog, IDisposable
 
     public string? Shortage => _room.Shortage;
 
-    /// <summary>Takes over a log whose records have all been applied to the replica, and begins a new term in it.</summary>
-    /// <exception cref="LogFullException">There is no room for the record that begins the term.</exception>
-    /// <exception cref="LogFailedException">It could not be made durable.</exception>
-    /// <exception cref="StoreFullException">The store has no room for it.</exception>
+    /// <summary>Takes over a log whose records have all been applied to the replica, and starts a new term in it.</summary>
+    /// <exception cref="LogFullException">There is no disk space for the record that starts the term.</exception>
+    /// <exception cref="LogFailedException">That record could not be made durable.</exception>
+    /// <exception cref="StoreFullException">The store has no disk space for that record.</exception>
     public static CommitLog Open(IRecordLog records, Replica replica, CommitLogOptions options, ILogger logger) =>
         new(records, replica, options, logger);
 
@@ -95,14 +95,16 @@ public sealed partial class CommitLog : ICommitLog, IDisposable
 
     public Task SetPeerUrls(PeerUrlsRecord peerUrls, Caller caller) => AppendAsIs(peerUrls, caller);
 
-    /// <summary>Takes no more, and finishes what waits.</summary>
+    /// <summary>Stops accepting records, and waits until the pending ones are processed.</summary>
     public void Finish()
     {
         _waiting.Stop();
         _thread.Join();
     }
 
-    /// <summary>Finishes what waits, puts the replica on stable storage and ends the log: there is nothing to replay afterwards.</summary>
+    /// <summary>
+    /// Processes the pending records, flushes the replica if so configured, and closes the log. The flush leaves nothing to replay.
+    /// </summary>
     public void Close()
     {
         if (Interlocked.Exchange(ref _isClosed, true))
@@ -145,7 +147,7 @@ public sealed partial class CommitLog : ICommitLog, IDisposable
 
     private bool IsLost => _records.Lost.IsCancellationRequested && _failure is null;
 
-    // With nothing to be written.
+    // How long the log's thread waits when there is nothing to write.
     private TimeSpan Patience() => CanApplyDeferred || IsLost ? TimeSpan.Zero : _room.IsSought ? ShortageCheckInterval : Timeout.InfiniteTimeSpan;
 
     private void Run()
@@ -171,7 +173,7 @@ public sealed partial class CommitLog : ICommitLog, IDisposable
                     _replica.ApplyDeferred();
                     _replica.Publish();
 
-                    // It is in memory until it is flushed, as a record is.
+                    // Like a record, this step is only in memory until the replica is flushed.
                     _replicaFlush.Note(1);
                 }
 
@@ -192,10 +194,10 @@ public sealed partial class CommitLog : ICommitLog, IDisposable
     }
 
     /// <summary>
-    /// What is durable in the log cannot be applied, since the disk is full: whoever comes meanwhile is refused, and it is tried again
-    /// and again. The store itself looks for room every few seconds.
+    /// Called when a durable record cannot be applied because the disk is full. Writes that arrive in the meantime are rejected, and the
+    /// apply is retried repeatedly. The store itself checks for disk space every few seconds.
     /// </summary>
-    /// <returns>Whether to try again.</returns>
+    /// <returns>Whether to retry.</returns>
     private bool WaitForRoom(StoreFullException exception)
     {
         _room.Lacks(exception);

@@ -3,22 +3,24 @@ using Granary.Storage.Replicas;
 
 namespace Granary.Log.Commits;
 
-/// <summary>How a commit log founds a cluster and how much a crash may have to replay.</summary>
+/// <summary>Options of a commit log, such as how it bootstraps a cluster and how much must be replayed after a crash.</summary>
 public sealed record CommitLogOptions
 {
-    /// <summary>The range map of a cluster that is founded now. One that exists keeps its own.</summary>
+    /// <summary>The range map of a new cluster. An existing cluster keeps its own.</summary>
     public RangeMap InitialRanges { get; init; } = RangeMap.SplitAt([]);
 
-    /// <summary>The term that begins now, its leader's id and the member that it is, if others decide them; null for the term behind the replica's.</summary>
+    /// <summary>The new term, its leader ID and the leader's member ID, if they are assigned externally; null to use the term after the replica's.</summary>
     public (long Term, ulong LeaderId, ulong MemberId)? Leadership { get; init; }
 
-    /// <summary>After so many bytes of log the replica is flushed, and the log before it is recycled.</summary>
+    /// <summary>The number of log bytes after which the replica is flushed and the log up to that point is recycled.</summary>
     public long MaxReplayBytes { get; init; } = 32 << 20;
 
-    /// <summary>Whether the replica is flushed when the log is closed, so that there is nothing to replay. Not where it goes on, behind another leader.</summary>
+    /// <summary>
+    /// Whether closing the log flushes the replica, so that there is nothing to replay. False if the replica continues as a follower of another leader.
+    /// </summary>
     public bool FlushesAtClose { get; init; } = true;
 
-    /// <summary>Tells what the disk has room for; null where there is none to fill.</summary>
+    /// <summary>Returns which writes the disk has space for; null if there is no disk that can fill up.</summary>
     public Func<DiskRoom>? Room { get; init; }
 
     /// <summary>A group that takes longer to become durable and be applied is counted and logged.</summary>

@@ -2,10 +2,10 @@ using System.Diagnostics;
 
 namespace Granary.Log.Commits;
 
-/// <summary>The span of a group of records: a child of the first request in it that is traced, with links to all of them.</summary>
+/// <summary>The span of a group of records: a child of the group's first traced request, with links to all its traced requests.</summary>
 internal static class CommitSpan
 {
-    /// <summary>Starts it, or returns null when no request of the group is traced.</summary>
+    /// <summary>Starts the span, or returns null if no request of the group is traced.</summary>
     public static Activity? Start(List<PendingRecord> group)
     {
         ActivityContext parent = default;

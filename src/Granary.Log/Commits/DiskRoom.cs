@@ -1,22 +1,22 @@
 namespace Granary.Log.Commits;
 
-/// <summary>What a disk has room for. Each takes in those before it.</summary>
+/// <summary>The operations that a disk has space for. Each value includes the preceding ones.</summary>
 public enum DiskRoom
 {
-    /// <summary>What makes room, and little else: compactions, alarms.</summary>
+    /// <summary>Only compactions, which free space, and small records such as alarms.</summary>
     Compactions,
 
-    /// <summary>Deletions as well, whose pairs go to the history until a compaction.</summary>
+    /// <summary>Also deletions, whose key-values stay in history until a compaction.</summary>
     Deletions,
 
-    /// <summary>All.</summary>
+    /// <summary>All writes.</summary>
     Writes,
 }
 
-/// <summary>Says what room there is to those who are refused, and to the log.</summary>
+/// <summary>Describes a disk space shortage for rejected callers and for log messages.</summary>
 public static class DiskRoomText
 {
-    /// <summary>Why not everything can be written, or null.</summary>
+    /// <summary>The reason why some writes are rejected, or null.</summary>
     public static string? Shortage(this DiskRoom room) => room switch
     {
         DiskRoom.Writes => null,

@@ -6,12 +6,12 @@ using Microsoft.Extensions.Logging;
 namespace Granary.Log.Commits;
 
 /// <summary>
-/// The replica of a process that follows: takes each record once, in order, from wherever it comes first, and tells those who wait for one.
-/// While the process leads nothing is taken.
+/// Feeds a follower's replica: applies each record once, in order, from whichever source delivers it first, and notifies callers that wait
+/// for it. No records are accepted while the process is the leader.
 /// </summary>
-/// <param name="replica">Of this process.</param>
-/// <param name="logger">Told when the disk is full.</param>
-/// <param name="stopping">Ends the wait for room on the disk.</param>
+/// <param name="replica">This process's replica.</param>
+/// <param name="logger">Logs when the disk is full.</param>
+/// <param name="stopping">Cancels the wait for disk space.</param>
 public sealed partial class Follower(Replica replica, ILogger logger, CancellationToken stopping)
 {
     private static readonly TimeSpan FullStoreRetryInterval = TimeSpan.FromMilliseconds(100);
@@ -22,13 +22,13 @@ public sealed partial class Follower(Replica replica, ILogger logger, Cancellati
     private Replaying? _replay;
     private long _takenBytes;
 
-    /// <summary>The last record that can be seen.</summary>
+    /// <summary>The index of the last visible record.</summary>
     public long AppliedIndex => replica.State.AppliedIndex;
 
-    /// <summary>Of all records that were taken.</summary>
+    /// <summary>The total size of the records applied so far.</summary>
     public long TakenBytes => Interlocked.Read(ref _takenBytes);
 
-    /// <summary>Begins to take records, behind those that the replica has.</summary>
+    /// <summary>Starts accepting the records after those that the replica has.</summary>
     public void Begin()
     {
         lock (_gate)
@@ -48,7 +48,7 @@ public sealed partial class Follower(Replica replica, ILogger logger, Cancellati
         }
     }
 
-    /// <summary>Takes no more: the process is going to lead, and has all records of the log.</summary>
+    /// <summary>Stops accepting records: the process has the whole log and is about to become the leader.</summary>
     public void End()
     {
         lock (_gate)
@@ -57,8 +57,9 @@ public sealed partial class Follower(Replica replica, ILogger logger, Cancellati
         }
     }
 
-    /// <summary>Takes records of a leader one behind the other, the first of which has this index; those that are there already are passed over.</summary>
-    /// <returns>Whether they follow on. Only behind a record of the same leader is it certain that it has what is before them here.</returns>
+    /// <summary>Applies consecutive records from a leader, starting at the given index. Records that are already applied are skipped.</summary>
+    /// <returns>Whether the records continue the replica's log. The leader is known to share the replica's history only if it also wrote the
+    /// replica's last record.</returns>
     public bool Take(ulong leaderId, long first, IReadOnlyList<byte[]> records)
     {
         lock (_gate)
@@ -80,7 +81,9 @@ public sealed partial class Follower(Replica replica, ILogger logger, Cancellati
         return true;
     }
 
-    /// <summary>Has a reader hand over records, given the last one that is there and its leader.</summary>
+    /// <summary>
+    /// Applies the records that a reader supplies. The reader is passed the index and leader ID of the last applied record.
+    /// </summary>
     public void Read(Action<long, ulong, ReplayRecord> read)
     {
         lock (_gate)
@@ -103,7 +106,7 @@ public sealed partial class Follower(Replica replica, ILogger logger, Cancellati
         TellWaiters();
     }
 
-    /// <summary>Moves a little of what bulk deletions have left; false when there is nothing to be moved, or no room for it.</summary>
+    /// <summary>Runs one cleanup step for bulk deletions. Returns false if there is nothing to clean up, or no disk space for it.</summary>
     public bool Tidy()
     {
         lock (_gate)
@@ -119,7 +122,7 @@ public sealed partial class Follower(Replica replica, ILogger logger, Cancellati
         }
     }
 
-    /// <summary>Returns when a state can be seen that is far enough.</summary>
+    /// <summary>Waits until the visible state satisfies the condition.</summary>
     public Task Reached(Func<ReplicaState, bool> isReached, CancellationToken cancellationToken) =>
         isReached(replica.State) ? Task.CompletedTask : WaitFor(isReached, cancellationToken);
 

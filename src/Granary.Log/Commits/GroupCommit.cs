@@ -10,8 +10,8 @@ using Microsoft.Extensions.Logging;
 namespace Granary.Log.Commits;
 
 /// <summary>
-/// Commits what waits as one group: gives each its place, writes all of it, flushes once, applies it to the replica and answers. Nothing is
-/// answered or visible before it is durable. One thread commits at a time.
+/// Commits the pending records as one group: sequences and writes them, flushes once, applies them to the replica and responds. Nothing is
+/// acknowledged or visible before it is durable. Only one thread commits at a time.
 /// </summary>
 internal sealed partial class GroupCommit
 {
@@ -26,7 +26,7 @@ internal sealed partial class GroupCommit
     private readonly ByteWriter _encoded = new();
     private readonly Sequencer _sequencer;
 
-    /// <summary>Takes over a log whose records have all been applied to the replica, and begins a new term in it.</summary>
+    /// <summary>Takes over a log whose records have all been applied to the replica, and starts a new term in it.</summary>
     public GroupCommit(IRecordLog records, Replica replica, ReplicaFlush replicaFlush, LogRoom room, CommitLogOptions options, ILogger logger)
     {
         _slowThreshold = options.SlowThreshold;
@@ -40,8 +40,9 @@ internal sealed partial class GroupCommit
         _sequencer = new Sequencer(replica.State);
     }
 
-    /// <summary>Commits a group, and answers all of it.</summary>
-    /// <exception cref="LogFailedException">It is unknown what of the group is durable. Nothing of it that had a place is answered.</exception>
+    /// <summary>Commits a group and completes all its pending records.</summary>
+    /// <exception cref="LogFailedException">It is unknown which records of the group are durable. No sequenced record has been
+    /// completed.</exception>
     public void Commit(List<PendingRecord> group)
     {
         using var span = CommitSpan.Start(group);
@@ -103,18 +104,18 @@ internal sealed partial class GroupCommit
         _replica.Apply(index, term);
         _replica.Publish();
 
-        // No term begins on a store that takes nothing.
+        // A term must not start on a store that cannot accept writes.
         _replica.Store.CatchUp();
         _records.Shown();
         if (state.ClusterId == 0)
         {
-            // From now on the store knows that there was a log: should that ever be gone, it is missed.
+            // From now on the store records that a log existed, so the loss of that log is detected.
             _replica.Flush();
         }
     }
 
-    /// <summary>Writes what has a place, and refuses what has none.</summary>
-    /// <returns>How many commits, and how many bytes of records.</returns>
+    /// <summary>Writes the records that the sequencer accepts, and rejects the others.</summary>
+    /// <returns>The number of commits and the size of the records in bytes.</returns>
     private (int Commits, long Bytes) Write(List<PendingRecord> group)
     {
         var commits = 0;

@@ -3,52 +3,53 @@ using Granary.Storage.Replicas;
 
 namespace Granary.Log.Commits;
 
-/// <summary>The one total order of all writes of this term.</summary>
+/// <summary>The total order of all writes of this term.</summary>
 public interface ICommitLog
 {
-    /// <summary>The term that this process leads.</summary>
+    /// <summary>The term in which this process is the leader.</summary>
     long Term { get; }
 
-    /// <summary>Why nothing can be written any more, or null.</summary>
+    /// <summary>The reason why the log has failed permanently, or null.</summary>
     string? Failure { get; }
 
-    /// <summary>Completes when nothing can be written any more: the process is of no use then and is to end.</summary>
+    /// <summary>Completes when the log has failed permanently. The process is then unusable and must exit.</summary>
     Task Failed { get; }
 
-    /// <summary>Why nothing that takes space can be written for the moment, or null.</summary>
+    /// <summary>The reason why writes that need disk space are temporarily rejected, or null.</summary>
     string? Shortage { get; }
 
-    /// <summary>Whether no other process can write at this moment.</summary>
+    /// <summary>Whether this process is currently the only one that can write.</summary>
     bool IsLeading { get; }
 
     /// <summary>
-    /// Returns once it is proved that no other process wrote until after the call began: what is then read here is no older than any answer
-    /// that was given before.
+    /// Confirms leadership: returns once it is certain that no other process wrote until after the call started. A subsequent local read is
+    /// then at least as recent as any response sent before the call.
     /// </summary>
-    /// <exception cref="Mvcc.Errors.EtcdException">Another process writes, or nobody knows in time.</exception>
+    /// <exception cref="Mvcc.Errors.EtcdException">Another process is the leader, or leadership could not be confirmed in time.</exception>
     ValueTask Prove(CancellationToken cancellationToken);
 
-    /// <summary>Puts a batch into the order, makes it durable and applies it.</summary>
-    /// <exception cref="Mvcc.Errors.EtcdException">It was not written, or its outcome is unknown.</exception>
+    /// <summary>Sequences a batch, makes it durable and applies it.</summary>
+    /// <exception cref="Mvcc.Errors.EtcdException">The batch was not written, or its outcome is unknown.</exception>
     Task<AppendOutcome> Append(CommitBatch batch);
 
-    /// <summary>Compacts to a revision: returns once no older one can be read.</summary>
-    /// <exception cref="Mvcc.Errors.EtcdException">The revision is compacted already or in the future, or as for a batch.</exception>
+    /// <summary>Compacts to a revision. Returns once older revisions can no longer be read.</summary>
+    /// <exception cref="Mvcc.Errors.EtcdException">The revision is already compacted or in the future, or the append failed as it can for a
+    /// batch.</exception>
     Task Compact(long revision, Caller caller);
 
-    /// <summary>Puts an alarm up or down; returns once no write is decided without knowing it.</summary>
+    /// <summary>Raises or disarms an alarm. Returns once the change applies to every write that is evaluated.</summary>
     /// <exception cref="Mvcc.Errors.EtcdException">As for a batch.</exception>
     Task SetAlarm(AlarmRecord alarm, Caller caller);
 
-    /// <summary>Changes users, roles or the switch of authentication; returns once no request is decided without knowing it.</summary>
-    /// <param name="decide">
-    /// What the change comes to, given the state behind everything that has its place in the log; null for nothing. It is called once, on
-    /// the log's thread, and what it throws is the outcome.
-    /// </param>
-    /// <exception cref="Mvcc.Errors.EtcdException">As for a batch, or of <paramref name="decide"/>.</exception>
+    /// <summary>
+    /// Changes users, roles or whether authentication is enabled. Returns once the change applies to every request that is evaluated.
+    /// </summary>
+    /// <param name="decide">Computes the change from the state after all sequenced records, or returns null if nothing changes. It is
+    /// called once, on the log's thread, and an exception that it throws becomes the outcome.</param>
+    /// <exception cref="Mvcc.Errors.EtcdException">As for a batch, or thrown by <paramref name="decide"/>.</exception>
     Task ChangeAuth(Func<AuthState, AuthChange?> decide);
 
-    /// <summary>Notes by which URLs other members reach this one.</summary>
+    /// <summary>Records the URLs at which other members reach this member.</summary>
     /// <exception cref="Mvcc.Errors.EtcdException">As for a batch.</exception>
     Task SetPeerUrls(PeerUrlsRecord peerUrls, Caller caller);
 }

@@ -1,33 +1,35 @@
 namespace Granary.Log.Commits;
 
-/// <summary>Who leads the cluster, as far as this process knows, and how far this process is behind.</summary>
+/// <summary>This process's view of the cluster's leader, and of how far its own replica lags.</summary>
 public interface ILeadership
 {
-    /// <summary>This process's id in the cluster; 0 before it has one.</summary>
+    /// <summary>This process's member ID; 0 until it has one.</summary>
     ulong MemberId { get; }
 
-    /// <summary>Whether it follows only, and never leads.</summary>
+    /// <summary>Whether this member is a learner, which follows but never becomes the leader.</summary>
     bool IsLearner { get; }
 
-    /// <summary>Who led last.</summary>
+    /// <summary>The most recent known leader.</summary>
     Leader Leader { get; }
 
-    /// <summary>Whether the leader gives signs of life.</summary>
+    /// <summary>Whether the leader is sending heartbeats.</summary>
     bool IsHeard { get; }
 
-    /// <summary>The leader, as soon as there is one that gives signs of life and serves.</summary>
-    /// <exception cref="Mvcc.Errors.EtcdException">There is none for too long.</exception>
+    /// <summary>Waits for a leader that sends heartbeats and serves requests, and returns it.</summary>
+    /// <exception cref="Mvcc.Errors.EtcdException">No such leader appeared before the timeout.</exception>
     ValueTask<Leader> Reachable(CancellationToken cancellationToken);
 
-    /// <summary>The leader could not be reached: who asks for one waits until it gives signs of life again, or another one does.</summary>
+    /// <summary>
+    /// Reports that the leader was unreachable. Callers that need a leader then wait for its next heartbeat, or for another leader's.
+    /// </summary>
     void NotReached(Leader leader);
 
-    /// <summary>Returns when another leads than the one that was seen, or this process has got on in following it.</summary>
+    /// <summary>Waits until the leader differs from the given one, or this process has made progress in following it.</summary>
     Task Changed(Leader seen, CancellationToken cancellationToken);
 
-    /// <summary>Returns when this process has applied the record with an index.</summary>
+    /// <summary>Waits until this process has applied the record with the given index.</summary>
     ValueTask Caught(long index, CancellationToken cancellationToken);
 
-    /// <summary>Returns when this process has a revision.</summary>
+    /// <summary>Waits until this process's replica has reached the given revision.</summary>
     ValueTask CaughtRevision(long revision, CancellationToken cancellationToken);
 }

@@ -3,28 +3,30 @@ using Microsoft.Extensions.Logging;
 
 namespace Granary.Log.Commits;
 
-/// <summary>Whether the log and the disk have room for what is to be written, and why not. Changed by the log's thread, read by all.</summary>
+/// <summary>
+/// Tracks whether the log and the disk have space for writes, and the reason if not. Only the log's thread updates it; any thread may read it.
+/// </summary>
 /// <param name="records">The log.</param>
-/// <param name="replicaFlush">What has the log give up what it has kept.</param>
-/// <param name="disk">Tells what the disk has room for; null where there is none to fill.</param>
-/// <param name="logger">Told when room runs out.</param>
+/// <param name="replicaFlush">Flushes the replica, which lets the log release the records that it retains.</param>
+/// <param name="disk">Returns which writes the disk has space for; null if there is no disk that can fill up.</param>
+/// <param name="logger">Logs when disk space runs out.</param>
 internal sealed partial class LogRoom(IRecordLog records, ReplicaFlush replicaFlush, Func<DiskRoom>? disk, ILogger logger)
 {
-    // With what a log that was full is asked whether it has room again when nobody writes.
+    // The record size used to check whether a full log has space again while there are no writes.
     private const int TypicalRecordBytes = 4096;
 
     private volatile string? _shortage;
 
-    /// <summary>What the disk has room for.</summary>
+    /// <summary>The operations that the disk has space for.</summary>
     public DiskRoom Disk => disk?.Invoke() ?? DiskRoom.Writes;
 
-    /// <summary>Why not everything can be written, or null.</summary>
+    /// <summary>The reason why some writes are rejected, or null.</summary>
     public string? Shortage => _shortage ?? Disk.Shortage();
 
-    /// <summary>Whether it is to be looked for room.</summary>
+    /// <summary>Whether disk space must be polled.</summary>
     public bool IsSought => _shortage is not null || replicaFlush.HasFailed || Disk != DiskRoom.Writes;
 
-    /// <summary>Something could not be written.</summary>
+    /// <summary>Records that a write failed for lack of space.</summary>
     public void Lacks(Exception exception)
     {
         if (_shortage is null)
@@ -35,13 +37,13 @@ internal sealed partial class LogRoom(IRecordLog records, ReplicaFlush replicaFl
         _shortage = exception.Message;
     }
 
-    /// <summary>Something was written.</summary>
+    /// <summary>Clears the shortage, as after a successful write.</summary>
     public void Suffices() => _shortage = null;
 
-    /// <summary>It may have become better.</summary>
+    /// <summary>Checks whether space has become available.</summary>
     public void Look()
     {
-        // What is flushed needs no reserve, and gives segments back.
+        // Flushed data needs no reserved space, and the flush releases log segments.
         replicaFlush.Begin();
         if (records.HasRoomFor(TypicalRecordBytes))
         {

@@ -3,22 +3,22 @@ using Granary.Storage.Stores;
 
 namespace Granary.Log.Commits;
 
-/// <summary>Applies records of a log to a replica that nobody serves from yet, many for each write of the store.</summary>
+/// <summary>Applies log records to a replica during replay or on a follower, combining many records into each write to the store.</summary>
 public sealed class Replaying(Replica replica)
 {
     private const int RecordsPerPublish = 256;
     private const long BytesPerPublish = 512 << 10;
 
-    // What a crash may have to replay at most, where nobody else flushes.
+    // The replica is flushed after this many bytes. This bounds the replay after a crash when nothing else flushes.
     private const long FlushedBytes = 64 << 20;
 
     private long _bytes;
     private long _unpublishedBytes;
 
-    // Beside the records that follow: who reads them waits for none of it.
+    // The flush runs in the background, so the reader of later records never waits for it.
     private Task _flush = Task.CompletedTask;
 
-    /// <summary>The last record that was applied, visible or not.</summary>
+    /// <summary>The index of the last applied record, which may not be visible yet.</summary>
     public long AppliedIndex { get; private set; } = replica.State.AppliedIndex;
 
     public Replica Replica => replica;
@@ -56,11 +56,11 @@ public sealed class Replaying(Replica replica)
         }
         catch (Exception exception) when (exception is StoreFullException or ObjectDisposedException)
         {
-            // A crash has more to replay, until there is room, or nobody goes on.
+            // Either the disk is full, and a crash has more to replay until space is freed, or the replica has been disposed.
         }
     }
 
-    /// <summary>Makes visible what is not yet.</summary>
+    /// <summary>Makes all applied records visible.</summary>
     public void Publish()
     {
         if (replica.HasUnpublished)

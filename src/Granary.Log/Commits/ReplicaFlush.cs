@@ -5,30 +5,30 @@ using Microsoft.Extensions.Logging;
 namespace Granary.Log.Commits;
 
 /// <summary>
-/// Puts the replica on stable storage beside the log's thread, and has the log give up what it has kept until then. Called by that thread, and by
-/// who closes the log when the thread has ended.
+/// Flushes the replica to stable storage, concurrently with the log's thread, and then lets the log release the records that the flush covers.
+/// Called by that thread, and by the thread that closes the log after it has exited.
 /// </summary>
-/// <param name="records">Keeps what a crash would have to replay.</param>
-/// <param name="replica">What is flushed.</param>
-/// <param name="maxReplayBytes">After so many bytes of records it is time for a flush.</param>
-/// <param name="logger">Told of the first failure of several.</param>
+/// <param name="records">The log, which retains the records to replay after a crash.</param>
+/// <param name="replica">The replica to flush.</param>
+/// <param name="maxReplayBytes">The number of record bytes after which a flush is due.</param>
+/// <param name="logger">Logs the first of consecutive failures.</param>
 internal sealed partial class ReplicaFlush(IRecordLog records, Replica replica, long maxReplayBytes, ILogger logger)
 {
-    // Since the last flush began.
+    // Bytes appended since the last flush started.
     private long _bytesToReplay;
     private Task _running = Task.CompletedTask;
     private volatile bool _hasFailed;
 
-    /// <summary>Whether the last flush came to nothing.</summary>
+    /// <summary>Whether the last flush failed.</summary>
     public bool HasFailed => _hasFailed;
 
-    /// <summary>Whether a crash would have much to replay.</summary>
+    /// <summary>Whether the bytes to replay after a crash have reached the limit.</summary>
     public bool IsDue => _bytesToReplay >= maxReplayBytes;
 
-    /// <summary>A record of this size is in the log.</summary>
+    /// <summary>Accounts for an appended record of the given size.</summary>
     public void Note(int bytes) => _bytesToReplay += bytes;
 
-    /// <summary>Begins a flush, unless one is running or there is nothing to flush.</summary>
+    /// <summary>Starts a flush, unless one is running or there is nothing to flush.</summary>
     public void Begin()
     {
         if (_running.IsCompleted && (_bytesToReplay > 0 || _hasFailed))
@@ -41,7 +41,7 @@ internal sealed partial class ReplicaFlush(IRecordLog records, Replica replica, 
     /// <summary>Waits for a flush that is running.</summary>
     public void Wait() => ((IAsyncResult)_running).AsyncWaitHandle.WaitOne();
 
-    /// <summary>Flushes, here and now.</summary>
+    /// <summary>Flushes synchronously on the calling thread.</summary>
     public void Run()
     {
         try
@@ -52,7 +52,7 @@ internal sealed partial class ReplicaFlush(IRecordLog records, Replica replica, 
         }
         catch (Exception exception)
         {
-            // The log keeps what is not flushed, until it is full: then writes are refused, and no sooner.
+            // The log retains the unflushed records. Writes are rejected only once it is full.
             if (!_hasFailed)
             {
                 _hasFailed = true;

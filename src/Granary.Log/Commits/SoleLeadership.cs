@@ -2,7 +2,7 @@ using Granary.Storage.Replicas;
 
 namespace Granary.Log.Commits;
 
-/// <summary>Of a process whose log is its own: it always leads, as long as that can be written.</summary>
+/// <summary>The leadership of a process that does not share its log: it is the leader for as long as the log can be written.</summary>
 public sealed class SoleLeadership(Replica replica, ICommitLog log) : ILeadership
 {
     private volatile Leader? _leader;
@@ -27,7 +27,7 @@ public sealed class SoleLeadership(Replica replica, ICommitLog log) : ILeadershi
 
     public void NotReached(Leader leader)
     {
-        // It is here.
+        // The leader is this process, so it is always reachable.
     }
 
     public Task Changed(Leader seen, CancellationToken cancellationToken) => Task.Delay(Timeout.InfiniteTimeSpan, cancellationToken);

@@ -2,16 +2,18 @@ using Granary.Mvcc.Errors;
 
 namespace Granary.Log.Commits;
 
-/// <summary>Records on their way into the log: anybody hands one over, and the log's thread takes all that wait at once.</summary>
+/// <summary>
+/// The queue of records for the log. Any thread may add a record, and the log's thread takes all queued records together.
+/// </summary>
 internal sealed class WaitingRecords(CommitLogMetrics metrics)
 {
-    // Held to hand a record over; the log's thread waits on it.
+    // Guards the queue; the log's thread waits on it.
     private readonly object _gate = new();
     private List<PendingRecord> _records = [];
     private bool _isStopped;
     private bool _isClosed;
 
-    /// <summary>Hands a record over. It is answered at once when none are taken any more.</summary>
+    /// <summary>Enqueues a record. It fails immediately if the queue no longer accepts records.</summary>
     public void Add(PendingRecord record)
     {
         lock (_gate)
@@ -28,7 +30,7 @@ internal sealed class WaitingRecords(CommitLogMetrics metrics)
         record.Fail(new EtcdException(EtcdError.Stopped));
     }
 
-    /// <summary>Has the log's thread look up though no record has come.</summary>
+    /// <summary>Wakes the log's thread although no record has arrived.</summary>
     public void Wake()
     {
         lock (_gate)
@@ -37,7 +39,7 @@ internal sealed class WaitingRecords(CommitLogMetrics metrics)
         }
     }
 
-    /// <summary>Lets no more in; those that wait can still be taken.</summary>
+    /// <summary>Stops accepting records. Queued records can still be taken.</summary>
     public void Stop()
     {
         lock (_gate)
@@ -47,7 +49,7 @@ internal sealed class WaitingRecords(CommitLogMetrics metrics)
         }
     }
 
-    /// <summary>Lets no more in: what waits now is all that there will be, and is to be refused.</summary>
+    /// <summary>Stops accepting records. The caller must then reject the queued ones.</summary>
     public void Close()
     {
         lock (_gate)
@@ -56,10 +58,10 @@ internal sealed class WaitingRecords(CommitLogMetrics metrics)
         }
     }
 
-    /// <summary>Takes all records that wait, and waits for one if there is none.</summary>
-    /// <param name="group">An empty list, which is exchanged for one of the records. That is empty after a wait for nothing.</param>
-    /// <param name="patience">How long to wait; asked anew whenever the thread looks up.</param>
-    /// <returns>False when there is none and none will come.</returns>
+    /// <summary>Takes all queued records, and waits for one if the queue is empty.</summary>
+    /// <param name="group">An empty list, which is swapped for the list of records. The result is empty if the wait timed out.</param>
+    /// <param name="patience">Returns the timeout of the wait; called again each time the thread is woken.</param>
+    /// <returns>False if the queue is empty and stopped.</returns>
     public bool Take(ref List<PendingRecord> group, Func<TimeSpan> patience)
     {
         lock (_gate)
@@ -82,7 +84,7 @@ internal sealed class WaitingRecords(CommitLogMetrics metrics)
         }
     }
 
-    /// <summary>Waits so long for a record, without taking it. Returns false when none will come.</summary>
+    /// <summary>Waits up to the given time for a record, without taking it. Returns false if the queue is stopped.</summary>
     public bool WaitFor(TimeSpan time)
     {
         lock (_gate)
@@ -96,7 +98,7 @@ internal sealed class WaitingRecords(CommitLogMetrics metrics)
         }
     }
 
-    /// <summary>Answers all that wait, none of which was written; returns how many they are.</summary>
+    /// <summary>Fails all queued records, none of which was written, and returns their number.</summary>
     public int Refuse(EtcdError error)
     {
         List<PendingRecord> refused;
