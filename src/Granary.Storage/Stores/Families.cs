@@ -4,6 +4,6 @@ namespace Granary.Storage.Stores;
 
 internal static class Families
 {
-    /// <summary>Every family, each at its number.</summary>
+    /// <summary>All families, indexed by their enum value.</summary>
     public static readonly ImmutableArray<Family> All = [.. Enum.GetValues<Family>()];
 }

@@ -3,13 +3,15 @@ namespace Granary.Storage.Stores;
 /// <summary>One of the ordered tables of a store.</summary>
 public enum Family
 {
-    /// <summary>Key → the pair that it has now, and where those before it are, see <see cref="Replicas.LatestEntry"/>.</summary>
+    /// <summary>Key → its current version and its version chain, see <see cref="Replicas.LatestEntry"/>.</summary>
     Latest,
 
-    /// <summary>(Key, mod revision descending) → where that pair is and some that came behind it, see <see cref="Replicas.HistoryEntry"/>.</summary>
+    /// <summary>
+    /// (Key, mod revision descending) → the location of that version and of some later ones, see <see cref="Replicas.HistoryEntry"/>.
+    /// </summary>
     History,
 
-    /// <summary>(Revision, sub) → what changed there, and the pair before it, see <see cref="Replicas.StoredEvent"/>.</summary>
+    /// <summary>(Revision, sub-revision) → the change and the version that it superseded, see <see cref="Replicas.StoredEvent"/>.</summary>
     Events,
 
     /// <summary>Lease → the time to live that it was granted.</summary>
@@ -18,9 +20,9 @@ public enum Family
     /// <summary>(Lease, key) for every key that is attached to a lease.</summary>
     LeaseKeys,
 
-    /// <summary>What the store as a whole is: revision, applied index, compaction, range map.</summary>
+    /// <summary>Store-wide state: revision, applied index, compaction, range map.</summary>
     Meta,
 
-    /// <summary>Users, roles and how far authentication is, see <see cref="Replicas.AuthRecords"/>.</summary>
+    /// <summary>Users, roles and the authentication state, see <see cref="Replicas.AuthRecords"/>.</summary>
     Auth,
 }

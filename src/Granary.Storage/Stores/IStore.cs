@@ -2,23 +2,23 @@ using Granary.Mvcc.Evaluation;
 
 namespace Granary.Storage.Stores;
 
-/// <summary>Makes a value out of stored bytes, which are gone when it returns.</summary>
+/// <summary>Decodes a value from stored bytes, which are valid only during the call.</summary>
 public delegate T ValueReader<in TState, out T>(ReadOnlySpan<byte> value, TState state);
 
-/// <summary>Ordered tables of bytes that are changed together, in batches, and read by snapshots. Holds no rule of the keyspace.</summary>
+/// <summary>Ordered tables of bytes, written in atomic batches and read through snapshots. Contains no keyspace logic.</summary>
 public interface IStore : IDisposable
 {
-    /// <summary>A batch that is empty.</summary>
+    /// <summary>Creates an empty batch.</summary>
     IStoreBatch CreateBatch();
 
     /// <summary>Applies a batch, all or nothing, and empties it.</summary>
     /// <exception cref="StoreFullException">The disk is full. The batch is kept as it is.</exception>
     void Write(IStoreBatch batch);
 
-    /// <summary>The state that all batches so far have made.</summary>
+    /// <summary>Takes a snapshot that includes all batches written so far.</summary>
     IStoreSnapshot Snapshot();
 
-    /// <summary>Has all writes so far leave the tables in front of the store, if it has any. Only then can <see cref="Reclaim"/> find what they deleted.</summary>
+    /// <summary>Drains the write buffer, if there is one. Only then can <see cref="Reclaim"/> find what the buffered writes deleted.</summary>
     /// <exception cref="StoreFullException">The disk is full.</exception>
     void CatchUp()
     {
@@ -28,8 +28,8 @@ public interface IStore : IDisposable
     /// <exception cref="StoreFullException">The disk is full.</exception>
     void Flush();
 
-    /// <summary>Gives back the space of what was deleted in the family. Slow; disturbs nobody.</summary>
-    /// <exception cref="IOException">Not all of it could be given back; the data is as it was.</exception>
+    /// <summary>Reclaims the disk space of the family's deleted entries. Slow, but does not block readers or writers.</summary>
+    /// <exception cref="IOException">Not all of the space could be reclaimed; the data is unchanged.</exception>
     void Reclaim(Family family);
 
     /// <summary>Bytes that the store takes up; never 0.</summary>
@@ -38,7 +38,7 @@ public interface IStore : IDisposable
     /// <summary>Bytes that wait in memory to be written to files, roughly.</summary>
     long UnflushedBytes { get; }
 
-    /// <summary>What the store says of itself at this moment.</summary>
+    /// <summary>The store's current statistics.</summary>
     StoreFigures Figures { get; }
 }
 
@@ -53,34 +53,34 @@ public interface IStoreBatch : IDisposable
     void DeleteRange(Family family, ReadOnlySpan<byte> start, ReadOnlySpan<byte> end);
 }
 
-/// <summary>One state of a store, unchanged for as long as it is held.</summary>
+/// <summary>An immutable state of a store, valid until it is disposed of.</summary>
 public interface IStoreSnapshot : IDisposable
 {
-    /// <summary>The value of a key as <paramref name="reader"/> makes it, or null.</summary>
+    /// <summary>The value of a key, decoded by <paramref name="reader"/>; null if the key does not exist.</summary>
     T? Read<TState, T>(Family family, ReadOnlySpan<byte> key, TState state, ValueReader<TState, T> reader)
         where T : class?;
 
-    /// <summary>Brings a key that will be read into memory, if it is not likely to be there. That may wait for the disk.</summary>
+    /// <summary>Loads a key that will be read into memory, unless it is probably cached. May block on disk I/O.</summary>
     void Preload(Family family, ReadOnlySpan<byte> key)
     {
     }
 
-    /// <summary>Has the processor fetch from memory a key that will be read within microseconds. That waits for nothing.</summary>
+    /// <summary>Issues a CPU prefetch for a key that will be read within microseconds. Does not block.</summary>
     void Prefetch(Family family, ReadOnlySpan<byte> key)
     {
     }
 
-    /// <summary>A cursor before the first key at or behind <paramref name="start"/>; without an end it goes to the last key.</summary>
+    /// <summary>A cursor positioned before the first key at or after <paramref name="start"/>. Without an end, it runs to the last key.</summary>
     IStoreCursor Scan(Family family, ReadOnlySpan<byte> start, byte[]? end);
 
-    /// <summary>A cursor for reading much of a family: it takes no memory from those who read the same keys again.</summary>
+    /// <summary>A cursor for bulk reads. It does not fill the cache, so it does not evict frequently read keys.</summary>
     IStoreCursor ScanOnce(Family family, ReadOnlySpan<byte> start = default, byte[]? end = null);
 
-    /// <summary>Pieces that a family is made of, roughly, in any order: for those who want to read it in several places at once.</summary>
+    /// <summary>The approximate chunks of a family, in any order, for callers that scan several parts concurrently.</summary>
     IReadOnlyList<StorePiece> Pieces(Family family);
 }
 
-/// <summary>Walks a family in key order. The spans live until the next move.</summary>
+/// <summary>Iterates over a family in key order. The spans are valid until the next move.</summary>
 public interface IStoreCursor : IDisposable
 {
     ReadOnlySpan<byte> Key { get; }
@@ -89,19 +89,17 @@ public interface IStoreCursor : IDisposable
 
     bool MoveNext();
 
-    /// <summary>Goes to the first key at or behind <paramref name="key"/>; false if there is none before the end.</summary>
+    /// <summary>Moves to the first key at or after <paramref name="key"/>; false if there is none before the end.</summary>
     bool Seek(ReadOnlySpan<byte> key);
 
-    /// <summary>
-    /// As <see cref="MoveNext"/>, but pauses where very many deleted keys lie before the next one, and goes on from there when it is called again.
-    /// </summary>
+    /// <summary>Like <see cref="MoveNext"/>, but pauses after skipping many tombstones. The next call resumes from there.</summary>
     CursorMove TryMoveNext() => MoveNext() ? CursorMove.Pair : CursorMove.End;
 
-    /// <summary>As <see cref="Seek"/>, but pauses as <see cref="TryMoveNext"/> does, which then goes on.</summary>
+    /// <summary>Like <see cref="Seek"/>, but may pause; <see cref="TryMoveNext"/> then resumes the seek.</summary>
     CursorMove TrySeek(ReadOnlySpan<byte> key) => Seek(key) ? CursorMove.Pair : CursorMove.End;
 
-    /// <summary>As <see cref="MoveNext"/>, for a caller who may leave while deleted keys are passed over.</summary>
-    /// <exception cref="OperationCanceledException">The caller has left.</exception>
+    /// <summary>Like <see cref="MoveNext"/>, but can be canceled while it skips tombstones.</summary>
+    /// <exception cref="OperationCanceledException">The token was canceled.</exception>
     bool MoveOn(CancellationToken cancellationToken)
     {
         CursorMove move;

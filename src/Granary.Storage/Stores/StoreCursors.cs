@@ -4,7 +4,7 @@ namespace Granary.Storage.Stores;
 
 internal static class StoreCursors
 {
-    /// <summary>Goes on through all pauses that follow a move; false if the cursor has no more entries.</summary>
+    /// <summary>Resumes a move until it is no longer paused; false if the cursor has no more entries.</summary>
     public static bool IsOnEntry(this IStoreCursor cursor, CursorMove move)
     {
         while (move == CursorMove.Paused)

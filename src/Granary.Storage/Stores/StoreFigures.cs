@@ -1,21 +1,23 @@
 namespace Granary.Storage.Stores;
 
-/// <summary>What a store says of itself, all at one moment. In bytes unless it is named as a count.</summary>
+/// <summary>A store's statistics at one point in time. Values are in bytes unless they are named as counts.</summary>
 public sealed record StoreFigures
 {
-    /// <summary>What it takes up, on disk and in memory; never 0.</summary>
+    /// <summary>The total size, on disk and in memory; never 0.</summary>
     public required long SizeBytes { get; init; }
 
-    /// <summary>What of it is not superseded or deleted, roughly; never more than <see cref="SizeBytes"/>.</summary>
+    /// <summary>
+    /// The estimated size of the data that is not superseded or deleted; never more than <see cref="SizeBytes"/>.
+    /// </summary>
     public required long InUseBytes { get; init; }
 
-    /// <summary>What waits in memory to be written to files.</summary>
+    /// <summary>The size of the writes in memory that have not been flushed.</summary>
     public long MemtableBytes { get; init; }
 
-    /// <summary>What is kept in memory of the files.</summary>
+    /// <summary>The size of the cached file blocks.</summary>
     public long BlockCacheBytes { get; init; }
 
-    /// <summary>What is to be rewritten before the files are as few as they should be.</summary>
+    /// <summary>The estimated amount that pending RocksDB compactions have to rewrite.</summary>
     public long PendingCompactionBytes { get; init; }
 
     public long RunningCompactionsCount { get; init; }

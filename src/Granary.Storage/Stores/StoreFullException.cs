@@ -1,5 +1,5 @@
 namespace Granary.Storage.Stores;
 
-/// <summary>The disk is full, so the store takes nothing. Nothing was written; the same can be tried again when there is room.</summary>
+/// <summary>A write failed because the disk is full. Nothing was written; it can be retried when disk space is available.</summary>
 public sealed class StoreFullException(string directory, Exception inner)
     : IOException($"The disk of the store in {directory} is full; free some space. {inner.Message}", inner);

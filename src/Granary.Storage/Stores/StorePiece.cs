@@ -1,6 +1,6 @@
 namespace Granary.Storage.Stores;
 
 /// <summary>A part of a family.</summary>
-/// <param name="LastKey">No key of it is greater.</param>
-/// <param name="Bytes">What it takes up.</param>
+/// <param name="LastKey">An inclusive upper bound of its keys.</param>
+/// <param name="Bytes">Its size.</param>
 public readonly record struct StorePiece(byte[] LastKey, long Bytes);

@@ -8,24 +8,24 @@ using Granary.Storage.Stores.Rocks;
 namespace Granary.Storage.Stores.Lagging;
 
 /// <summary>
-/// Puts and deletions in the order in which they were written, found by a hash of their key. One thread adds. Any number read without a lock, each as many
-/// entries as there were at some moment: an entry never changes.
+/// Puts and deletions in write order, with a hash index by key. One thread appends. Entries are immutable, so any number of threads can read without a lock,
+/// each up to an entry count that it captured earlier.
 /// </summary>
 internal sealed class ChangeTable
 {
-    /// <summary>The number of no entry.</summary>
+    /// <summary>The index that means "no entry".</summary>
     public const int None = -1;
 
-    // The table is full when it has one entry for so many of its bytes.
+    // The table has one entry slot for this many bytes of capacity.
     private const int BytesPerEntry = 128;
 
     private readonly byte[] _bytes;
     private readonly Entry[] _entries;
 
-    // The newest entry of each bucket, which names the one before it.
+    // The newest entry of each bucket, which links to the previous one.
     private readonly int[] _buckets;
 
-    /// <param name="bytes">Room for keys and values.</param>
+    /// <param name="bytes">The capacity for keys and values.</param>
     public ChangeTable(int bytes)
     {
         _bytes = GC.AllocateUninitializedArray<byte>(bytes);
@@ -39,13 +39,13 @@ internal sealed class ChangeTable
     /// <summary>Bytes of keys and values.</summary>
     public int Bytes { get; private set; }
 
-    /// <summary>Puts less deletions of <see cref="Family.Latest"/>. RocksDB estimates the keys in its memtable in the same way.</summary>
+    /// <summary>Puts minus deletions in <see cref="Family.Latest"/>. RocksDB estimates the keys in its memtable in the same way.</summary>
     public int AddedKeys { get; private set; }
 
-    /// <summary>Whether there is room for a batch, and it deletes no range.</summary>
+    /// <summary>Whether the batch fits and contains no range deletion.</summary>
     public bool Takes(RocksBatch batch) => !batch.HasRanges && (long)Bytes + batch.Bytes.Length <= _bytes.Length && Count + batch.Count <= _entries.Length;
 
-    /// <summary>Adds a batch that it <see cref="Takes"/>.</summary>
+    /// <summary>Adds a batch for which <see cref="Takes"/> is true.</summary>
     public void Add(RocksBatch batch)
     {
         batch.Bytes.CopyTo(_bytes.AsSpan(Bytes));
@@ -61,7 +61,7 @@ internal sealed class ChangeTable
                 _entries[count] = new Entry(start, change.KeyLength, change.ValueLength, hash, bucket, (byte)family, isDeletion);
                 AddedKeys += family != Family.Latest ? 0 : isDeletion ? -1 : 1;
 
-                // A reader who finds the number finds the entry.
+                // Publish the index last, so that a reader that sees it also sees the entry.
                 Volatile.Write(ref bucket, count++);
             }
         }
@@ -112,7 +112,7 @@ internal sealed class ChangeTable
 
     public bool IsDeletion(int number) => _entries[number].IsDeletion;
 
-    /// <summary>Makes it empty, when nobody reads it any more.</summary>
+    /// <summary>Empties the table. Call it only when no reader remains.</summary>
     public void Clear()
     {
         Array.Fill(_buckets, None);
@@ -120,8 +120,8 @@ internal sealed class ChangeTable
     }
 
     /// <summary>
-    /// Keys lie far apart, and to compare two of them mostly waits for memory. So they are sorted as numbers, by the eight bytes behind what all of them begin
-    /// with. Only those that have the same number are compared.
+    /// Keys are scattered in memory, so comparing two of them mostly stalls on cache misses. They are therefore sorted as integers, by the eight bytes after
+    /// their common prefix. Whole keys are compared only when those integers are equal.
     /// </summary>
     private int[] NewestInOrder(List<int> entries)
     {
@@ -167,12 +167,12 @@ internal sealed class ChangeTable
 
     private ref int BucketOf(Family family, int hash) => ref _buckets[(hash + (int)family) & (_buckets.Length - 1)];
 
-    /// <param name="Start">Where its key begins; its value is behind that.</param>
+    /// <param name="Start">The offset of the key; the value follows it.</param>
     /// <param name="KeyLength">Bytes of the key.</param>
     /// <param name="ValueLength">Bytes of the value.</param>
-    /// <param name="Hash">Of the key.</param>
+    /// <param name="Hash">The hash of the key.</param>
     /// <param name="Before">The entry before it in its bucket, or <see cref="None"/>.</param>
-    /// <param name="Family">Whose key it is.</param>
-    /// <param name="IsDeletion">Whether the key goes.</param>
+    /// <param name="Family">The family of the key.</param>
+    /// <param name="IsDeletion">Whether the entry deletes the key.</param>
     private readonly record struct Entry(int Start, int KeyLength, int ValueLength, int Hash, int Before, byte Family, bool IsDeletion);
 }

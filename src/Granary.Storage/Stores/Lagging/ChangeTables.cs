@@ -2,8 +2,11 @@ using System.Collections.Concurrent;
 
 namespace Granary.Storage.Stores.Lagging;
 
-/// <summary>Hands out empty tables, and takes them back when nobody holds them. Their number is bounded, however many snapshots are held for however long.</summary>
-/// <param name="tableBytes">Room for keys and values in each.</param>
+/// <summary>
+/// A pool of tables. A table is recycled after its last reference is released. The number of tables is bounded, regardless of how many snapshots are held and
+/// for how long.
+/// </summary>
+/// <param name="tableBytes">The capacity of each table for keys and values.</param>
 internal sealed class ChangeTables(int tableBytes)
 {
     /// <summary>Two are enough unless snapshots are held: one is written while the other is drained.</summary>
@@ -15,7 +18,7 @@ internal sealed class ChangeTables(int tableBytes)
     private readonly Shared<ChangeTable> _withoutRoom = new(new ChangeTable(0), static _ => { });
     private int _inUse;
 
-    /// <summary>A hold of an empty table. While too many are in use, it is one without any room. For one thread at a time.</summary>
+    /// <summary>Returns a reference to an empty table, which has zero capacity while too many are in use. Not thread-safe.</summary>
     public Shared<ChangeTable> Take()
     {
         if (Volatile.Read(ref _inUse) >= MaxInUse)

@@ -2,7 +2,7 @@ using Granary.Mvcc.Evaluation;
 
 namespace Granary.Storage.Stores.Lagging;
 
-/// <summary>Walks the entries of a table and those of a cursor below it in one key order. A key in the table hides that key below.</summary>
+/// <summary>Merges a table's entries with an underlying cursor in key order. A key in the table shadows the same key below.</summary>
 internal sealed class OverlayCursor : IStoreCursor
 {
     private const int DeletionsPerPause = 1024;
@@ -12,22 +12,22 @@ internal sealed class OverlayCursor : IStoreCursor
     private readonly ChangeTable _table;
     private readonly int[] _sorted;
 
-    // Places in _sorted: the first key behind the scan, and the first one that was not passed yet.
+    // Indexes into _sorted: the first key after the scan's range, and the next key to visit.
     private readonly int _end;
     private int _next;
 
-    // Where the cursor below is. Paused also stands for an entry that was passed: either way it has to move before it is looked at.
+    // The state of the underlying cursor. Paused also marks a consumed entry: in both cases the cursor must advance before it is read.
     private CursorMove _belowMove = CursorMove.Paused;
 
-    // The table's entry that this is on, or none if it is on one below.
+    // The current table entry, or None if the current entry comes from the underlying cursor.
     private int _current = ChangeTable.None;
     private bool _disposed;
 
-    /// <param name="below">Not moved yet. It is disposed of with this.</param>
-    /// <param name="table">One hold of it, which this takes over.</param>
-    /// <param name="sorted">Its entries that count, one for each key, in the order of the keys.</param>
+    /// <param name="below">The underlying cursor, not yet moved. This cursor disposes of it.</param>
+    /// <param name="table">A counted reference to the table; this cursor takes ownership of it.</param>
+    /// <param name="sorted">The visible entries of the table, one per key, in key order.</param>
     /// <param name="start">Where the scan begins.</param>
-    /// <param name="end">The key before which it ends, or null.</param>
+    /// <param name="end">The exclusive end key, or null.</param>
     public OverlayCursor(IStoreCursor below, Shared<ChangeTable> table, int[] sorted, ReadOnlySpan<byte> start, byte[]? end)
     {
         (_below, _held, _table, _sorted) = (below, table, table.Value, sorted);
@@ -91,7 +91,7 @@ internal sealed class OverlayCursor : IStoreCursor
         }
     }
 
-    /// <summary>The first place whose key is not before this one.</summary>
+    /// <summary>The first index whose key is greater than or equal to the given key.</summary>
     private int PlaceOf(ReadOnlySpan<byte> key)
     {
         var (low, high) = (0, _sorted.Length);

@@ -2,18 +2,18 @@ using Granary.Storage.Stores.Rocks;
 
 namespace Granary.Storage.Stores.Lagging;
 
-/// <summary>A state of a store with the first entries of a table on top of it. It takes over one hold of each.</summary>
+/// <summary>A store snapshot overlaid with a prefix of a table's entries. Takes ownership of one reference to each.</summary>
 /// <param name="below">The state before the table's first entry.</param>
-/// <param name="table">What was written since.</param>
+/// <param name="table">The changes written since that state.</param>
 /// <param name="count">How many of its entries belong to this state.</param>
-/// <param name="onSort">Told the <paramref name="count"/> when a scan has to sort.</param>
+/// <param name="onSort">Called with <paramref name="count"/> when a scan has to sort.</param>
 internal sealed class OverlaySnapshot(Shared<IStoreSnapshot> below, Shared<ChangeTable> table, int count, Action<int>? onSort = null)
     : IStoreSnapshot, IOrderedChanges
 {
-    // In changes: about as long as memory takes to answer.
+    // The prefetch distance, in changes. It roughly covers the latency of a memory access.
     private const int PrefetchedAhead = 8;
 
-    // By family. Most states are never scanned.
+    // Indexed by family, and created lazily because most snapshots are never scanned.
     private int[]?[]? _sorted;
     private bool _disposed;
 
@@ -38,7 +38,7 @@ internal sealed class OverlaySnapshot(Shared<IStoreSnapshot> below, Shared<Chang
 
     public IReadOnlyList<StorePiece> Pieces(Family family) => below.Value.Pieces(family);
 
-    /// <summary>Adds to a batch what makes this state of the one below: the last change of each key, in the order of the keys.</summary>
+    /// <summary>Adds the difference from the underlying snapshot to a batch: the last change of each key, in key order.</summary>
     public void AddTo(RocksWriter batch)
     {
         var changes = table.Value;
@@ -77,7 +77,7 @@ internal sealed class OverlaySnapshot(Shared<IStoreSnapshot> below, Shared<Chang
     private IStoreCursor Over(IStoreCursor cursor, Family family, ReadOnlySpan<byte> start, byte[]? end) =>
         Sorted(family) is { Length: > 0 } sorted ? new OverlayCursor(cursor, table.Hold(), sorted, start, end) : cursor;
 
-    // Two threads may sort at once: they come to the same.
+    // Two threads may sort concurrently. The race is harmless, because both get the same result.
     private int[] Sorted(Family family)
     {
         ref var sorted = ref (_sorted ??= new int[Families.All.Length][])[(int)family];

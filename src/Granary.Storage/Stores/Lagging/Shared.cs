@@ -1,13 +1,15 @@
 namespace Granary.Storage.Stores.Lagging;
 
-/// <summary>A value with several holders, of which its maker is the first. It is freed when the last one lets go.</summary>
+/// <summary>
+/// A reference-counted value. Its creator holds the first reference; releasing the last one frees the value.
+/// </summary>
 internal sealed class Shared<T>(T value, Action<T> free)
 {
     private int _holders = 1;
 
     public T Value => value;
 
-    /// <summary>Adds a holder. Only a holder may call it.</summary>
+    /// <summary>Adds a reference. The caller must already hold one.</summary>
     public Shared<T> Hold()
     {
         Interlocked.Increment(ref _holders);

@@ -146,7 +146,7 @@ public sealed class MemoryStore : IStore
 
         public void Dispose()
         {
-            // Held by nothing but references.
+            // The snapshot holds only managed references.
         }
     }
 

@@ -1,11 +1,11 @@
 namespace Granary.Storage.Stores.Rocks;
 
 /// <summary>
-/// Changes that RocksDB is to take all at once. They come in the order of their keys: each then finds its place in the memtable next to the place of the one
-/// before it, and does not search for it from the top.
+/// Changes that RocksDB applies atomically. They are in key order, so each memtable insert starts from the position of the previous one instead of searching
+/// from the top.
 /// </summary>
 internal interface IOrderedChanges
 {
-    /// <summary>Adds them to a batch. They stay, so that a write that has failed can be tried again.</summary>
+    /// <summary>Adds the changes to a batch without consuming them, so that a failed write can be retried.</summary>
     void AddTo(RocksWriter batch);
 }

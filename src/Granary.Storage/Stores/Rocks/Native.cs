@@ -4,8 +4,8 @@ using System.Runtime.InteropServices;
 namespace Granary.Storage.Stores.Rocks;
 
 /// <summary>
-/// The functions of RocksDB's C interface that the store uses, by their own names; what they do is said in its <c>rocksdb/c.h</c>. A parameter <c>error</c> takes a
-/// text that <see cref="RocksException.ThrowIf"/> looks at.
+/// The functions of RocksDB's C API that the store uses, under their original names; see <c>rocksdb/c.h</c>. An <c>error</c> parameter receives a message for
+/// <see cref="RocksException.ThrowIf"/> to check.
 /// </summary>
 internal static unsafe partial class Native
 {

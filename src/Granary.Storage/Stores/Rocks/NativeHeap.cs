@@ -3,26 +3,26 @@ using System.Runtime.InteropServices;
 namespace Granary.Storage.Stores.Rocks;
 
 /// <summary>
-/// How the C library gives memory to RocksDB. By itself glibc has arenas for each thread, up to eight per processor, and what one thread frees
-/// no other gets: while much is written and removed, three times as much is taken from the system as is in use. It also keeps the blocks of a memtable
-/// that has been flushed, wherever something small lies behind them.
+/// Tunes the C allocator for RocksDB. By default glibc uses per-thread arenas, up to eight per CPU, and memory freed in one arena is not available to the
+/// others. Under heavy writes and deletions, the process then holds three times the memory that it uses. glibc also retains the blocks of a flushed memtable
+/// whenever a small allocation lies after them.
 /// </summary>
 public static class NativeHeap
 {
-    // glibc's numbers for its options.
+    // glibc's mallopt parameter numbers.
     private const int ArenaMax = -8;
     private const int MapThreshold = -3;
 
     private const int Arenas = 1;
 
-    // A block of this size comes straight from the system, and goes back when it is freed. Those of a memtable have 1 MiB.
+    // Blocks of at least this size are mapped directly, and returned to the system when freed. Memtable blocks are 1 MiB.
     private const int MappedBytes = 512 << 10;
 
     private static readonly Lazy<bool> IsBound = new(Bind);
 
     /// <summary>
-    /// Has all threads share what is freed, and large blocks go back to the system. MALLOC_ARENA_MAX and MALLOC_MMAP_THRESHOLD_ in the environment say otherwise.
-    /// To be called as the first thing in a process: an arena that is there stays, and once there are very many the bound is no longer looked at.
+    /// Makes all threads share one arena, and returns large blocks to the system. The environment variables MALLOC_ARENA_MAX and MALLOC_MMAP_THRESHOLD_ take
+    /// precedence. Call this first in a process: existing arenas remain, and once there are many, glibc no longer checks the limit.
     /// </summary>
     public static void Share() => _ = IsBound.Value;
 

@@ -6,7 +6,7 @@ namespace Granary.Storage.Stores.Rocks;
 /// <summary>Changes of a <see cref="RocksStore"/>, gathered in any order.</summary>
 internal sealed class RocksBatch : IStoreBatch, IOrderedChanges, IComparer<RocksBatch.Change>
 {
-    // A step of a large deletion has up to a MiB and one pair. To take memory anew for each would have the collector at work all the time.
+    // A step of a bulk deletion holds up to 1 MiB plus one key-value. Allocating a buffer for each step would keep the garbage collector busy.
     private const int BytesKept = 4 << 20;
 
     private readonly Changes[] _families = [.. Families.All.Select(static _ => new Changes())];
@@ -60,7 +60,7 @@ internal sealed class RocksBatch : IStoreBatch, IOrderedChanges, IComparer<Rocks
         }
     }
 
-    /// <summary>Makes it empty. What a very large batch took goes back.</summary>
+    /// <summary>Empties the batch, and releases its buffer if that has grown very large.</summary>
     public void Clear()
     {
         foreach (var family in _families)
@@ -89,10 +89,10 @@ internal sealed class RocksBatch : IStoreBatch, IOrderedChanges, IComparer<Rocks
         _bytes.Bytes(value);
     }
 
-    /// <summary>Brings changes into the order of their keys; of those of one key only the last is left.</summary>
+    /// <summary>Sorts the changes by key, and keeps only the last change of each key.</summary>
     private void Arrange(Changes family)
     {
-        // What deletes a range of keys is to stay behind what was written there before.
+        // A range deletion must stay after the earlier writes to its range.
         if (family.IsInOrder || family.HasRanges)
         {
             return;
@@ -117,13 +117,13 @@ internal sealed class RocksBatch : IStoreBatch, IOrderedChanges, IComparer<Rocks
 
     private ReadOnlySpan<byte> ValueOf(in Change change) => _bytes.Written.Slice(change.Start + change.KeyLength, change.ValueLength);
 
-    /// <param name="Kind">What it is.</param>
-    /// <param name="Start">Where its key begins, among the bytes of all changes; its value, or the end of its range, is behind that.</param>
+    /// <param name="Kind">The kind of change.</param>
+    /// <param name="Start">The offset of the key in the batch's buffer. The value, or the end of the range, follows it.</param>
     /// <param name="KeyLength">Bytes of the key.</param>
-    /// <param name="ValueLength">Bytes of what is behind it.</param>
+    /// <param name="ValueLength">Bytes of the value or of the range end.</param>
     internal readonly record struct Change(Kind Kind, int Start, int KeyLength, int ValueLength);
 
-    /// <summary>What is changed in one family.</summary>
+    /// <summary>The changes of one family.</summary>
     private sealed class Changes
     {
         public List<Change> All { get; } = [];

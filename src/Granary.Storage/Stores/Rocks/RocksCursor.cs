@@ -3,13 +3,13 @@ using Granary.Mvcc.Evaluation;
 
 namespace Granary.Storage.Stores.Rocks;
 
-/// <summary>A place in a family as it is at one moment. The database stays open until it is disposed of.</summary>
+/// <summary>An iterator over a snapshot of one family. It keeps the database open until it is disposed of.</summary>
 internal sealed unsafe class RocksCursor : IStoreCursor
 {
-    // RocksDB's words where a cursor has passed over as many entries as it may.
+    // RocksDB's status message when an iterator reaches its limit of skipped entries.
     private const string TooManySkipped = "Result incomplete: Too many internal keys skipped.";
 
-    // Of a cursor over a whole family.
+    // For bulk scans.
     private const int ReadaheadBytes = 1 << 20;
 
     private readonly RocksStore _store;
@@ -20,7 +20,7 @@ internal sealed unsafe class RocksCursor : IStoreCursor
     private readonly nint _options;
     private readonly nint _iterator;
 
-    // Where to go on.
+    // The key at which to resume.
     private byte[]? _pausedAt;
     private bool _started;
     private bool _disposed;
@@ -114,7 +114,7 @@ internal sealed unsafe class RocksCursor : IStoreCursor
         _store.Leave();
     }
 
-    /// <summary>Native options for reading at a moment; whoever made them destroys them.</summary>
+    /// <summary>Creates native read options for a snapshot. The caller must destroy them.</summary>
     public static nint OptionsOf(nint snapshot)
     {
         var options = Native.rocksdb_readoptions_create();
@@ -137,7 +137,7 @@ internal sealed unsafe class RocksCursor : IStoreCursor
             case null:
                 return CursorMove.End;
             case TooManySkipped:
-                // The last deleted key that it has passed over is still there, as that of an entry would be.
+                // The iterator's key is still readable: it is the last tombstone that was skipped.
                 _pausedAt = Key.ToArray();
                 return CursorMove.Paused;
             case var text:

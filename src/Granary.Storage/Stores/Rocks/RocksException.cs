@@ -2,13 +2,16 @@ using System.Runtime.InteropServices;
 
 namespace Granary.Storage.Stores.Rocks;
 
-/// <summary>What RocksDB says when something has failed, in its own words.</summary>
+/// <summary>An error reported by RocksDB, with its original message.</summary>
 public sealed unsafe class RocksException(string message) : Exception(message)
 {
-    /// <summary>The interface gives a status as text only, the system's words in it. What fails later fails with the words of the first failure.</summary>
+    /// <summary>
+    /// Whether the disk is full. The C API reports a status only as text, which includes the system's error message. Later failures repeat the message of
+    /// the first one.
+    /// </summary>
     public bool IsFull => Message.Contains("No space left on device", StringComparison.Ordinal);
 
-    /// <param name="error">What a call has left; null if all is well.</param>
+    /// <param name="error">The error output of a native call; null on success.</param>
     public static void ThrowIf(byte* error)
     {
         if (TextOf(error) is { } text)
@@ -17,7 +20,7 @@ public sealed unsafe class RocksException(string message) : Exception(message)
         }
     }
 
-    /// <summary>The text that a call has left, which is freed; null if there is none.</summary>
+    /// <summary>Returns the error message of a native call and frees its memory; null if there is none.</summary>
     public static string? TextOf(byte* error)
     {
         if (error is null)

@@ -2,28 +2,28 @@ using System.Runtime.InteropServices.Marshalling;
 
 namespace Granary.Storage.Stores.Rocks;
 
-/// <summary>How RocksDB is set up for a store: the database, and each family by how it is read. It has a copy of all this once it is open.</summary>
+/// <summary>The RocksDB options for the database and for each family, tuned to its read pattern. RocksDB copies them when it opens.</summary>
 internal sealed unsafe class RocksSetup : IDisposable
 {
-    // RocksDB's numbers for its choices.
+    // Values of RocksDB's enums.
     private const int WarningsOnly = 2;
     private const int Lz4 = 4;
     private const int IndexInPartitions = 2;
 
-    // Who looks up one pair reads its block for it.
+    // A point lookup reads a whole block for one key-value.
     private const nuint SmallBlockBytes = 4 << 10;
     private const nuint BlockBytes = 8 << 10;
 
-    // Of an index or a filter.
+    // The size of an index or filter partition.
     private const ulong PartitionBytes = 32 << 10;
 
-    // A file is rewritten once half of so many entries in a row are deletions.
+    // A file is compacted when half of this many consecutive entries are tombstones.
     private const int DeletionsWindow = 8192;
 
-    // Files of history that have just been written lie on top of each other until there are so many, twice as many as usual: little is read there.
+    // The number of level 0 files that triggers a RocksDB compaction of history. It is twice the default, because history is rarely read.
     private const int HistoryFilesOnTop = 8;
 
-    // A file that is being written goes to the disk in such pieces. All at once, at its end, it would hold up the flushes of the log.
+    // Files are synced in chunks of this size while they are written. One large sync at the end would stall the commit log's flushes.
     private const ulong SyncBytes = 1 << 20;
 
     private readonly RocksStoreOptions _options;
@@ -66,7 +66,7 @@ internal sealed unsafe class RocksSetup : IDisposable
         }
     }
 
-    /// <summary>What RocksDB calls a family. It insists on one of the name default.</summary>
+    /// <summary>RocksDB's name for a family. RocksDB requires one that is named "default".</summary>
     public static string NameOf(Family family) => family == Family.Meta ? "default" : family.ToString().ToLowerInvariant();
 
     public void Dispose()
@@ -90,7 +90,7 @@ internal sealed unsafe class RocksSetup : IDisposable
         Native.rocksdb_options_set_max_background_jobs(database, 2);
         Native.rocksdb_options_set_bytes_per_sync(database, SyncBytes);
 
-        // One thread writes. Only then does a key find its place next to the place of the one before it.
+        // There is only one writer, and insert hints (start at the previous key's position) work only without concurrent writes.
         Native.rocksdb_options_set_allow_concurrent_memtable_write(database, 0);
         return database;
     }
@@ -106,7 +106,7 @@ internal sealed unsafe class RocksSetup : IDisposable
         Native.rocksdb_options_set_disable_auto_compactions(options, _options.CompactsAtOnce ? 0 : 1);
         if (family is Family.Latest or Family.LeaseKeys)
         {
-            // Cursors pass over what is deleted there until it is gone. History and events are read behind what a compaction has deleted.
+            // Cursors skip the tombstones in these families until RocksDB removes them. Reads of history and events start after the compacted part.
             Native.rocksdb_options_add_compact_on_deletion_collector_factory(options, DeletionsWindow, DeletionsWindow / 2);
         }
 
@@ -121,8 +121,8 @@ internal sealed unsafe class RocksSetup : IDisposable
         return options;
     }
 
-    // RocksDB has no calls of its own for these. The place of the last key is kept for each first byte. And a file at the bottom is not rewritten for what a
-    // snapshot held when it was made, which with a snapshot for each batch would be every file.
+    // The C API has no setters for these options. The first keeps an insert hint for each first key byte. The second delays rewriting a bottommost file for
+    // entries that a snapshot pinned when the file was created. With a snapshot per batch, that would affect every file.
     private static void SetUnnamed(nint options)
     {
         byte* error = null;
@@ -134,7 +134,7 @@ internal sealed unsafe class RocksSetup : IDisposable
         RocksException.ThrowIf(error);
     }
 
-    /// <summary>The files of a family. All share one cache.</summary>
+    /// <summary>The table file options of a family. All families share one block cache.</summary>
     private nint Table(Family family)
     {
         var table = Native.rocksdb_block_based_options_create();
@@ -143,8 +143,8 @@ internal sealed unsafe class RocksSetup : IDisposable
         Native.rocksdb_block_based_options_set_pin_l0_filter_and_index_blocks_in_cache(table, 1);
         Native.rocksdb_block_based_options_set_block_size(table, family is Family.Latest ? SmallBlockBytes : BlockBytes);
 
-        // Index and filter in partitions: as one block, those of a file with very many keys are larger than a shard of the cache, and would be read
-        // again for every pair that is looked up.
+        // Partition the index and the filter. As single blocks, those of a file with very many keys exceed a cache shard, and every lookup would read them
+        // again.
         Native.rocksdb_block_based_options_set_index_type(table, IndexInPartitions);
         Native.rocksdb_block_based_options_set_metadata_block_size(table, PartitionBytes);
         if (family is Family.Latest)

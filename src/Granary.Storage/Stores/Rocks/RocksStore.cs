@@ -4,15 +4,15 @@ using Granary.Mvcc.Evaluation;
 namespace Granary.Storage.Stores.Rocks;
 
 /// <summary>
-/// A store in RocksDB without its write-ahead log: the commit log is the one log. What is not flushed is lost in a crash,
-/// all families to the same point (atomic flush), and comes back by replay.
+/// A store in RocksDB with the write-ahead log disabled: the commit log is the only log. A crash loses unflushed writes, back to the same point in all
+/// families (atomic flush), and replaying the log restores them.
 /// </summary>
 public sealed unsafe class RocksStore : IStore
 {
     // Everything is rewritten, but no file twice.
     private const byte ForceBottommostLevel = 3;
 
-    /// <summary>The family whose values are looked up one by one, for each write and for each range of one key.</summary>
+    /// <summary>The family that serves point lookups: one for each write and each single-key range request.</summary>
     internal const Family CachedFamily = Family.Latest;
 
     private readonly nint[] _handles;
@@ -24,18 +24,18 @@ public sealed unsafe class RocksStore : IStore
     // Held while files are rewritten.
     private readonly Lock _reclaiming = new();
 
-    // Held while what is in memory is written to files.
+    // Held while memtables are flushed.
     private readonly Lock _flushing = new();
 
     // Held while the database and the cache in front of it change together.
     private readonly Lock _writing = new();
 
-    // Snapshots and cursors use the database natively: it is closed when the last of them is gone.
+    // Snapshots and cursors use the native database, so it is closed only after the last of them is disposed of.
     private readonly Lock _closing = new();
     private int _users;
     private bool _closed;
 
-    /// <param name="options">Where and how large.</param>
+    /// <param name="options">The directory and the memory sizes.</param>
     /// <exception cref="StoreDamagedException">A file of the database is damaged or missing.</exception>
     public RocksStore(RocksStoreOptions options)
     {
@@ -72,7 +72,7 @@ public sealed unsafe class RocksStore : IStore
     /// <summary>The newest values of <see cref="CachedFamily"/>, or null.</summary>
     internal ValueCache? Cache { get; }
 
-    /// <summary>After so many entries that are passed over a cursor pauses.</summary>
+    /// <summary>The number of skipped entries after which a cursor pauses.</summary>
     internal int EntriesPerPause { get; }
 
     public long SizeBytes => Using(() => Math.Max(4096, Sum("rocksdb.live-sst-files-size"u8) + UnflushedBytes));
@@ -118,7 +118,7 @@ public sealed unsafe class RocksStore : IStore
         }
     }
 
-    /// <summary>Has files rewritten in the background from now on, where <see cref="RocksStoreOptions.CompactsAtOnce"/> is off.</summary>
+    /// <summary>Enables background RocksDB compactions, if <see cref="RocksStoreOptions.CompactsAtOnce"/> is off.</summary>
     public void BeginCompactions()
     {
         if (_compactsAtOnce)
@@ -158,7 +158,7 @@ public sealed unsafe class RocksStore : IStore
     {
         Enter();
 
-        // Read first: what is written in between, the snapshot may have or not.
+        // Read the write number first: the snapshot may or may not include a concurrent write.
         var upTo = _writer.Writes;
         return new RocksView(this, Native.rocksdb_create_snapshot(Handle), upTo);
     }
@@ -196,13 +196,13 @@ public sealed unsafe class RocksStore : IStore
         var options = Native.rocksdb_compactoptions_create();
         try
         {
-            // The last level as well: a compaction by itself may have brought there what a snapshot still held at that time.
+            // Include the last level: an automatic RocksDB compaction may have moved entries there that a snapshot still pinned.
             Native.rocksdb_compactoptions_set_bottommost_level_compaction(options, ForceBottommostLevel);
             var errors = BackgroundErrors;
             Native.rocksdb_compact_range_cf_opt(Handle, _handles[(int)family], options, null, 0, null, 0);
             if (BackgroundErrors > errors)
             {
-                // The call itself says nothing of it.
+                // The compaction call does not report errors itself.
                 throw new IOException($"Could not rewrite all files of the store in {_directory}: the disk may be full; see the file LOG in that directory.");
             }
         }
@@ -226,7 +226,7 @@ public sealed unsafe class RocksStore : IStore
             _users++;
         }
 
-        // A call of Reclaim, which may go on when its caller has left, ends early; it is waited for, as a flush is.
+        // Reclaim may still be running after its caller has canceled. Abort it, then wait for it and for any flush.
         Native.rocksdb_disable_manual_compaction(Handle);
         _reclaiming.Enter();
         _reclaiming.Exit();
@@ -264,8 +264,8 @@ public sealed unsafe class RocksStore : IStore
         return sum;
     }
 
-    /// <param name="name">As UTF-8, with a zero behind it, as a literal has.</param>
-    /// <param name="family">Whose.</param>
+    /// <param name="name">The property name in null-terminated UTF-8, as a u8 literal is.</param>
+    /// <param name="family">The family to query.</param>
     private long Property(ReadOnlySpan<byte> name, Family family)
     {
         ulong value = 0;
@@ -318,7 +318,7 @@ public sealed unsafe class RocksStore : IStore
         }
     }
 
-    /// <summary>Has the database stay open until <see cref="Leave"/>.</summary>
+    /// <summary>Keeps the database open until <see cref="Leave"/>.</summary>
     /// <exception cref="ObjectDisposedException">It is closed, or about to be.</exception>
     internal void Enter()
     {
@@ -329,7 +329,7 @@ public sealed unsafe class RocksStore : IStore
         }
     }
 
-    /// <summary>The database may be closed, as far as one who has entered is concerned.</summary>
+    /// <summary>Releases one use of the database. The last release closes it if the store has been disposed of.</summary>
     internal void Leave()
     {
         lock (_closing)

@@ -11,13 +11,13 @@ public sealed record RocksStoreOptions
 
     public required string Directory { get; init; }
 
-    /// <summary>Whether nothing may be changed: every write fails.</summary>
+    /// <summary>Whether the store is opened read-only, so that every write fails.</summary>
     public bool ReadOnly { get; init; }
 
-    /// <summary>Whether files are rewritten in the background from the start, or from <see cref="RocksStore.BeginCompactions"/> on.</summary>
+    /// <summary>Whether background RocksDB compactions start immediately, or only after <see cref="RocksStore.BeginCompactions"/>.</summary>
     public bool CompactsAtOnce { get; init; } = true;
 
-    /// <summary>Below this files would be too many and too small.</summary>
+    /// <summary>The minimum memory budget. With less, RocksDB would write too many small files.</summary>
     public const long MinMemoryBytes = 12 << 20;
 
     public const long DefaultMemoryBytes = 192 << 20;
@@ -42,12 +42,14 @@ public sealed record RocksStoreOptions
     public long MemtableBytes { get; init; } = DefaultMemoryBytes / 3;
 
     /// <summary>
-    /// Entries that a cursor passes over before it pauses: deleted ones, and what they hide. More than the few that one key can have before
-    /// RocksDB jumps over the rest of them, else the cursor would not get on.
+    /// The number of entries (tombstones and the entries that they hide) that a cursor skips before it pauses. It must exceed the few entries of
+    /// one key that RocksDB steps through before it seeks past the rest; otherwise the cursor would make no progress.
     /// </summary>
     public int EntriesPerPause { get; init; } = 4096;
 
-    /// <summary>Bytes of the newest pairs held in memory, to be found at once; 0 for none, where much is written and little looked up.</summary>
+    /// <summary>
+    /// The size in bytes of the cache of current versions. 0 disables it, which suits workloads with many writes and few lookups.
+    /// </summary>
     public long ValueCacheBytes { get; init; }
 
     /// <summary>Bytes of file blocks held in memory.</summary>

@@ -1,9 +1,9 @@
 namespace Granary.Storage.Stores.Rocks;
 
-/// <summary>What a store has at one moment. The database stays open until it is disposed of.</summary>
-/// <param name="store">Whose; it has been entered for this.</param>
-/// <param name="snapshot">The moment, natively; it is released in the end.</param>
-/// <param name="upTo">The last write that it is sure to have.</param>
+/// <summary>A snapshot of a RocksDB store. It keeps the database open until it is disposed of.</summary>
+/// <param name="store">The store, which the caller has already entered for this view.</param>
+/// <param name="snapshot">The native snapshot, which is released on disposal.</param>
+/// <param name="upTo">The number of the last write that the snapshot is guaranteed to include.</param>
 internal sealed unsafe class RocksView(RocksStore store, nint snapshot, long upTo) : IStoreSnapshot
 {
     private readonly nint _options = RocksCursor.OptionsOf(snapshot);

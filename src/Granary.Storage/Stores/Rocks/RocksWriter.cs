@@ -1,25 +1,25 @@
 namespace Granary.Storage.Stores.Rocks;
 
-/// <summary>Changes the database and the cache in front of it together, and numbers these writes. For one thread at a time.</summary>
+/// <summary>Updates the database and its value cache together, and numbers these writes. Not thread-safe.</summary>
 /// <param name="database">The native database.</param>
 /// <param name="families">The native handles of its families, by their number.</param>
-/// <param name="cache">Of <see cref="RocksStore.CachedFamily"/>, or null.</param>
+/// <param name="cache">The cache of <see cref="RocksStore.CachedFamily"/>, or null.</param>
 internal sealed unsafe class RocksWriter(nint database, nint[] families, ValueCache? cache) : IDisposable
 {
-    // The native batch keeps the memory that it has once had, so one that was larger is replaced.
+    // A native batch never shrinks, so it is replaced when it has grown beyond this size.
     private const nuint BytesKept = 8 << 20;
 
     private readonly nint _options = OptionsWithoutLog();
     private nint _batch = Native.rocksdb_writebatch_create();
     private long _writes;
 
-    /// <summary>The number of the last write. Snapshots have it from when it can be read here. For any thread.</summary>
+    /// <summary>The number of the last write. A snapshot taken after reading it includes that write. Thread-safe.</summary>
     public long Writes => Volatile.Read(ref _writes);
 
     private long NextWrite => _writes + 1;
 
     /// <summary>Writes all of the changes, or none.</summary>
-    /// <exception cref="RocksException">None.</exception>
+    /// <exception cref="RocksException">The write failed, and nothing was written.</exception>
     public void Write(IOrderedChanges changes)
     {
         try
@@ -32,7 +32,7 @@ internal sealed unsafe class RocksWriter(nint database, nint[] families, ValueCa
         }
         catch
         {
-            // The cache has what the database has not.
+            // The cache now holds values that the database did not receive.
             cache?.Clear(NextWrite);
             throw;
         }
@@ -42,10 +42,10 @@ internal sealed unsafe class RocksWriter(nint database, nint[] families, ValueCa
         }
     }
 
-    /// <summary>Tells that a key is among the next ones to be added.</summary>
+    /// <summary>Prefetches the cache entry of a key that will be added soon.</summary>
     public void Prefetch(Family family, ReadOnlySpan<byte> key) => CacheOf(family)?.Prefetch(key);
 
-    /// <summary>Adds to the write that is under way, as the next two do.</summary>
+    /// <summary>Adds a put to the write in progress. The next two methods add deletions to it.</summary>
     public void Put(Family family, ReadOnlySpan<byte> key, ReadOnlySpan<byte> value)
     {
         CacheOf(family)?.Put(key, value, NextWrite);

@@ -4,9 +4,9 @@ using Granary.Mvcc.Keys;
 namespace Granary.Storage.Stores.Rocks;
 
 /// <summary>
-/// Values of one family as they are now, in front of RocksDB, which takes ten times as long to find one. Writes are numbered. An entry says since which
-/// write it is so, and a snapshot up to which write it goes: one that is older than an entry passes it over. The family has no empty values: one here stands
-/// for a key that the database does not have. For any number of threads.
+/// A thread-safe cache of one family's current values in front of RocksDB, where a lookup takes ten times as long. Writes are numbered. An entry records the
+/// write since which it is valid, and a snapshot the last write that it includes; a snapshot ignores entries that are newer than it. The family has no empty
+/// values, so an empty cached value means that the key does not exist.
 /// </summary>
 internal sealed unsafe class ValueCache : IDisposable
 {
@@ -15,7 +15,7 @@ internal sealed unsafe class ValueCache : IDisposable
     private readonly Part[] _parts = new Part[Parts];
     private readonly byte* _memory;
 
-    /// <param name="bytes">Bytes of memory. What is not used yet is not taken from the system.</param>
+    /// <param name="bytes">The capacity in bytes. Pages are not resident until they are used.</param>
     public ValueCache(long bytes)
     {
         var capacity = (int)Math.Min(bytes / Parts, 1 << 30) / 4096 * 4096;
@@ -26,7 +26,10 @@ internal sealed unsafe class ValueCache : IDisposable
         }
     }
 
-    /// <summary>Reads what a key has, null if it has nothing, where that is known for a snapshot that goes up to the write <paramref name="upTo"/>.</summary>
+    /// <summary>
+    /// Looks up a key for a snapshot that includes writes up to <paramref name="upTo"/>. Returns false on a miss; the value is null if the key is known not to
+    /// exist.
+    /// </summary>
     public bool TryRead<TState, T>(ReadOnlySpan<byte> key, long upTo, TState state, ValueReader<TState, T> reader, out T? value)
         where T : class?
     {
@@ -52,14 +55,14 @@ internal sealed unsafe class ValueCache : IDisposable
         return PartOf(hash).Ring.IsLikelyHere(hash);
     }
 
-    /// <summary>Has the processor fetch the value of a key from memory, without a wait for that.</summary>
+    /// <summary>Issues a non-blocking CPU prefetch for the value of a key.</summary>
     public void Prefetch(ReadOnlySpan<byte> key)
     {
         var hash = KeyComparer.HashOf(key);
         PartOf(hash).Ring.Prefetch(hash);
     }
 
-    /// <summary>Takes what a snapshot that goes up to the write <paramref name="upTo"/> has found in the database, unless it may have changed since.</summary>
+    /// <summary>Caches a value that a snapshot at write <paramref name="upTo"/> read from the database, unless it may have changed since.</summary>
     public void Remember(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, long upTo)
     {
         var hash = KeyComparer.HashOf(key);
@@ -73,7 +76,7 @@ internal sealed unsafe class ValueCache : IDisposable
         }
     }
 
-    /// <summary>Takes what a write puts, before any snapshot can have it.</summary>
+    /// <summary>Caches the value of a put. Call it before any snapshot can include the write.</summary>
     public void Put(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, long write)
     {
         var hash = KeyComparer.HashOf(key);
@@ -85,7 +88,7 @@ internal sealed unsafe class ValueCache : IDisposable
         }
     }
 
-    /// <summary>Forgets what a write deletes, before any snapshot can be without it.</summary>
+    /// <summary>Evicts a deleted key. Call it before any snapshot can include the write.</summary>
     public void Delete(ReadOnlySpan<byte> key, long write)
     {
         var hash = KeyComparer.HashOf(key);
@@ -97,7 +100,7 @@ internal sealed unsafe class ValueCache : IDisposable
         }
     }
 
-    /// <summary>Forgets everything. To be called before a write that deletes whole ranges.</summary>
+    /// <summary>Evicts everything. Call it before a write that deletes ranges.</summary>
     public void Clear(long write)
     {
         foreach (var part in _parts)
@@ -112,7 +115,7 @@ internal sealed unsafe class ValueCache : IDisposable
 
     public void Dispose() => NativeMemory.Free(_memory);
 
-    // The ring has its buckets by what the hash leaves over for a number of them, which the highest bits hardly touch.
+    // Shard by the highest bits. The ring selects buckets by the hash modulo their count, which is nearly independent of those bits.
     private Part PartOf(int hash) => _parts[(uint)hash >> 26];
 
     private sealed class Part(ValueRing ring)
@@ -121,7 +124,7 @@ internal sealed unsafe class ValueCache : IDisposable
 
         public ValueRing Ring => ring;
 
-        /// <summary>The last write that has changed anything here.</summary>
+        /// <summary>The number of the last write that changed this shard.</summary>
         public long Changed { get; set; }
     }
 }

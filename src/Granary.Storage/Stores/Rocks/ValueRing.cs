@@ -2,36 +2,36 @@ using System.Runtime.Intrinsics.X86;
 
 namespace Granary.Storage.Stores.Rocks;
 
-/// <summary>Values by key in a piece of native memory that never grows: what came first makes room for what comes. For one thread at a time.</summary>
+/// <summary>A key-value cache in a fixed-size ring buffer of native memory, with FIFO eviction. Not thread-safe.</summary>
 internal sealed unsafe class ValueRing
 {
     private const int BytesPerBucket = 128;
     private const int Alignment = 32;
 
-    // A value comes back a little longer or shorter, and is to find its place again: most keys have beside their pair where those before it are.
+    // Lets a slightly longer value be updated in place. Lengths vary, because most values include the key's version chain.
     private const int Headroom = 32;
 
-    // After so many look-ups in a row that have found their key, the next key is taken to be here too.
+    // After this many consecutive hits, the next key is assumed to be cached too.
     private const int FoundToTrust = 32;
 
-    // What the processor fetches at once, and as much as it is asked for: the head of an entry, and a small pair.
+    // The size of a CPU cache line, and the amount to prefetch: an entry's header and a small key-value.
     private const int LineBytes = 64;
     private const int PrefetchedBytes = 6 * LineBytes;
 
     private readonly byte* _memory;
     private readonly int _capacity;
 
-    // For each bucket the place of its first entry plus one; 0 where it has none.
+    // For each bucket, the offset of its first entry plus one; 0 if it is empty.
     private readonly int[] _buckets;
 
-    // Whether the last look-ups have all found their key: so many in a row, up to the number that is enough.
+    // The number of consecutive hits, capped at FoundToTrust.
     private int _found;
 
-    // Both only grow: an entry is at its position modulo the capacity, and what lies between the two is in use.
+    // Both positions only increase. An entry is stored at its position modulo the capacity, and the bytes between the two are in use.
     private long _oldest;
     private long _next;
 
-    /// <param name="memory">The memory, as the system gives it: what is not used yet is not touched.</param>
+    /// <param name="memory">Uninitialized memory. The ring does not touch a part until it uses it.</param>
     /// <param name="capacity">Its size in bytes, a multiple of 32.</param>
     public ValueRing(nint memory, int capacity)
     {
@@ -40,7 +40,7 @@ internal sealed unsafe class ValueRing
         _buckets = new int[Math.Max(1, capacity / BytesPerBucket)];
     }
 
-    /// <summary>The value of a key, and since which write it has it.</summary>
+    /// <summary>Gets the value of a key, and the write since which it is valid.</summary>
     public bool TryGet(int hash, ReadOnlySpan<byte> key, out ReadOnlySpan<byte> value, out long since)
     {
         var entry = Find(hash, key);
@@ -57,10 +57,10 @@ internal sealed unsafe class ValueRing
         return true;
     }
 
-    /// <summary>Whether a bucket has an entry, and no key has been missing lately. Any thread may ask at any time: nothing rests on the answer.</summary>
+    /// <summary>Whether the bucket has an entry and no recent lookup has missed. Only a hint, so any thread may call it without a lock.</summary>
     public bool IsLikelyHere(int hash) => _found == FoundToTrust && BucketOf(hash) != 0;
 
-    /// <summary>Has the processor fetch the first entry of a bucket. Any thread may call it at any time: it reads no entry.</summary>
+    /// <summary>Issues a CPU prefetch for the first entry of a bucket. It reads no entry, so any thread may call it without a lock.</summary>
     public void Prefetch(int hash)
     {
         var entry = (byte*)At(BucketOf(hash));
@@ -70,7 +70,7 @@ internal sealed unsafe class ValueRing
         }
     }
 
-    /// <summary>Takes a value in the place of the one that the key had. One that is large for this memory is not kept.</summary>
+    /// <summary>Replaces the value of a key. An entry that is larger than an eighth of the ring is not cached.</summary>
     public void Set(int hash, ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, long since)
     {
         var size = (long)sizeof(Entry) + key.Length + value.Length;
@@ -139,7 +139,7 @@ internal sealed unsafe class ValueRing
         return entry;
     }
 
-    /// <summary>Takes an entry out of its bucket. Its memory is free when its turn comes.</summary>
+    /// <summary>Removes an entry from its bucket. Its memory is reused when the ring wraps around to it.</summary>
     private void Unlink(Entry* entry)
     {
         ref var link = ref BucketOf(entry->Hash);
@@ -154,7 +154,7 @@ internal sealed unsafe class ValueRing
 
     private Entry* Allocate(int size)
     {
-        // No entry goes over the end.
+        // An entry never wraps around the end of the buffer.
         var rest = _capacity - (int)(_next % _capacity);
         if (rest < size)
         {
@@ -182,10 +182,10 @@ internal sealed unsafe class ValueRing
         return entry;
     }
 
-    /// <summary>What stands before key and value.</summary>
+    /// <summary>The header that precedes the key and the value.</summary>
     private struct Entry
     {
-        /// <summary>The key length of what is no entry.</summary>
+        /// <summary>The key length that marks a removed entry or padding.</summary>
         public const int Free = -1;
 
         public long Since;
@@ -194,7 +194,7 @@ internal sealed unsafe class ValueRing
         public int KeyLength;
         public int ValueLength;
 
-        /// <summary>Bytes that it takes up with key, value and what is left over.</summary>
+        /// <summary>The total size in bytes: header, key, value and unused space.</summary>
         public int Size;
     }
 }
