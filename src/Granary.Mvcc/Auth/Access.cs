@@ -5,7 +5,9 @@ using Granary.Mvcc.Keys;
 
 namespace Granary.Mvcc.Auth;
 
-/// <summary>What one caller may do in one auth state. Each question is answered with the error that the caller gets, or null.</summary>
+/// <summary>
+/// One caller's permissions in one auth state. Each check returns the error for the caller, or null if access is allowed.
+/// </summary>
 public readonly struct Access
 {
     private readonly EtcdError? _error;
@@ -17,10 +19,10 @@ public readonly struct Access
         _user = user;
     }
 
-    /// <summary>Whether the token is of an older auth revision: then not even a txn that asks for nothing is answered.</summary>
+    /// <summary>Whether the token has an older auth revision. If so, even an empty txn is rejected.</summary>
     public bool IsOutdated => _error == EtcdError.AuthOldRevision;
 
-    /// <summary>Whether everything is allowed: then nothing needs to be looked up.</summary>
+    /// <summary>Whether everything is allowed, so that no permission needs to be looked up.</summary>
     public bool IsFree => _error is null && _user is null;
 
     public static Access Of(AuthState state, Caller caller)
@@ -50,7 +52,7 @@ public readonly struct Access
 
     public EtcdError? Write(ByteString key, ByteString rangeEnd) => Check(_user?.Writes, new KeyRange(key, rangeEnd));
 
-    /// <summary>All keys that are attached to a lease.</summary>
+    /// <summary>Checks access to all keys that are attached to a lease.</summary>
     public EtcdError? ReadAttached(IKeyspaceView view, long lease) => CheckAttached(_user?.Reads, view, lease);
 
     /// <inheritdoc cref="ReadAttached"/>
@@ -59,7 +61,7 @@ public readonly struct Access
     private EtcdError? Check(KeyIntervals? allowed, KeyRange range) =>
         _error ?? (allowed?.Contains(range) is false ? EtcdError.PermissionDenied : null);
 
-    // From one allowed interval to the next one with a key: whatever the number of keys, no more steps than there are intervals.
+    // Skips to the next allowed interval that has an attached key, so the number of steps is bounded by the intervals, not by the keys.
     private EtcdError? CheckAttached(KeyIntervals? allowed, IKeyspaceView view, long lease)
     {
         if (allowed is null && _error is null)

@@ -6,28 +6,28 @@ using Granary.Protos;
 
 namespace Granary.Mvcc.Auth;
 
-/// <summary>Which rights each request needs. All of it must be allowed, or nothing of it is done.</summary>
+/// <summary>The permissions that each request needs. A request is rejected entirely unless all its parts are allowed.</summary>
 public static class AccessRules
 {
-    /// <summary>Why a caller may not do what only a user with the role root may, or null.</summary>
+    /// <summary>Returns the error for a caller that may not perform operations reserved for the root role, or null.</summary>
     public static EtcdError? CheckAdmin(AuthState state, Caller caller) =>
         IsFree(state, caller) ? null
         : caller.User is null ? EtcdError.UserEmpty
         : state.AccessOf(caller.User)?.IsRoot is true ? null
         : EtcdError.PermissionDenied;
 
-    /// <summary>Why a caller may not do what every user may, or null.</summary>
+    /// <summary>Returns the error for a caller that may not perform operations open to every user, or null.</summary>
     public static EtcdError? CheckUser(AuthState state, Caller caller) =>
         IsFree(state, caller) ? null
         : caller.User is null ? EtcdError.UserEmpty
         : state.Users.ContainsKey(caller.User) ? null
         : EtcdError.PermissionDenied;
 
-    /// <summary>Why a caller may not make a request to the keyspace or to leases, or null.</summary>
-    /// <param name="view">The state on which the request is decided.</param>
-    /// <param name="caller">On whose behalf.</param>
-    /// <param name="request">Of the services KV or Lease.</param>
-    /// <param name="onLeaseRead">Told of each lease whose attached keys the answer rests on.</param>
+    /// <summary>Returns the error for a caller that may not make this key-value or lease request, or null.</summary>
+    /// <param name="view">The state on which the request is evaluated.</param>
+    /// <param name="caller">The caller that makes the request.</param>
+    /// <param name="request">A request of the KV or Lease service.</param>
+    /// <param name="onLeaseRead">Called for each lease whose attached keys the result depends on.</param>
     public static EtcdError? Check(IKeyspaceView view, Caller caller, IMessage request, Action<long>? onLeaseRead = null)
     {
         if (request is LeaseGrantRequest)

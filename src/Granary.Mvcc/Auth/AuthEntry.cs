@@ -3,10 +3,10 @@ using Granary.Protos;
 
 namespace Granary.Mvcc.Auth;
 
-/// <summary>A user or a role as it is from now on.</summary>
-/// <param name="Kind">Which of the two.</param>
+/// <summary>The new state of a user or a role.</summary>
+/// <param name="Kind">Whether the entry is a user or a role.</param>
 /// <param name="Name">Its name.</param>
-/// <param name="Value">A <see cref="User"/> or a <see cref="Role"/>; null when it is gone.</param>
+/// <param name="Value">A <see cref="User"/> or a <see cref="Role"/>; null if it was deleted.</param>
 public sealed record AuthEntry(AuthEntryKind Kind, string Name, IMessage? Value)
 {
     internal static AuthEntry Of(User user) => new(AuthEntryKind.User, user.Name.ToStringUtf8(), user);

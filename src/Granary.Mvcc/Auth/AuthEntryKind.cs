@@ -1,6 +1,6 @@
 namespace Granary.Mvcc.Auth;
 
-/// <summary>What an <see cref="AuthEntry"/> is about; the values are stored.</summary>
+/// <summary>The kind of an <see cref="AuthEntry"/>. The values are persisted.</summary>
 public enum AuthEntryKind
 {
     User = 'u',

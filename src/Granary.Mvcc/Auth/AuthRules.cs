@@ -6,17 +6,17 @@ using Granary.Protos;
 namespace Granary.Mvcc.Auth;
 
 /// <summary>
-/// Decides what becomes of a request to change users, roles or the switch: pure, and the only place that knows etcd's rules for it.
-/// Passwords come as hashes: hashing takes too long for here.
+/// Evaluates requests that change users, roles or whether authentication is enabled. The functions are pure, and are the only
+/// implementation of etcd's rules for these requests. Passwords arrive already hashed, because hashing is too slow to do here.
 /// </summary>
 public static class AuthRules
 {
-    /// <summary>What the request comes to; null when it changes nothing.</summary>
-    /// <param name="state">The state before it.</param>
-    /// <param name="caller">On whose behalf.</param>
+    /// <summary>Returns the request's effect, or null if it changes nothing.</summary>
+    /// <param name="state">The state before the request.</param>
+    /// <param name="caller">The caller that makes the request.</param>
     /// <param name="request">One of the Auth service's messages.</param>
-    /// <param name="passwordHash">The bcrypt hash of the password that the request names; empty for a user without one.</param>
-    /// <exception cref="EtcdException">It is refused.</exception>
+    /// <param name="passwordHash">The bcrypt hash of the request's password; empty for a user without a password.</param>
+    /// <exception cref="EtcdException">The request is rejected.</exception>
     public static AuthChange? Decide(AuthState state, Caller caller, IMessage request, ByteString passwordHash)
     {
         EtcdException.ThrowIf(AccessRules.CheckAdmin(state, caller));
@@ -37,8 +37,8 @@ public static class AuthRules
         };
     }
 
-    /// <summary>The roles of a user, which everybody may ask for of themselves.</summary>
-    /// <exception cref="EtcdException">It is refused.</exception>
+    /// <summary>Returns a user's roles. Every user may query their own.</summary>
+    /// <exception cref="EtcdException">The request is rejected.</exception>
     public static AuthUserGetResponse Get(AuthState state, Caller caller, AuthUserGetRequest request)
     {
         if (AccessRules.CheckAdmin(state, caller) is { } error && request.Name != (caller.User ?? ""))
@@ -49,8 +49,8 @@ public static class AuthRules
         return new AuthUserGetResponse { Roles = { User(state, request.Name).Roles } };
     }
 
-    /// <summary>The permissions of a role, which those who have it may ask for.</summary>
-    /// <exception cref="EtcdException">It is refused.</exception>
+    /// <summary>Returns a role's permissions. Every user who has the role may query them.</summary>
+    /// <exception cref="EtcdException">The request is rejected.</exception>
     public static AuthRoleGetResponse Get(AuthState state, Caller caller, AuthRoleGetRequest request)
     {
         if (AccessRules.CheckAdmin(state, caller) is { } error
@@ -62,14 +62,14 @@ public static class AuthRules
         return new AuthRoleGetResponse { Perm = { Role(state, request.Role).KeyPermission } };
     }
 
-    /// <exception cref="EtcdException">It is refused.</exception>
+    /// <exception cref="EtcdException">The request is rejected.</exception>
     public static AuthUserListResponse List(AuthState state, Caller caller, AuthUserListRequest request)
     {
         EtcdException.ThrowIf(AccessRules.CheckAdmin(state, caller));
         return new AuthUserListResponse { Users = { Sorted(state.Users.Keys) } };
     }
 
-    /// <exception cref="EtcdException">It is refused.</exception>
+    /// <exception cref="EtcdException">The request is rejected.</exception>
     public static AuthRoleListResponse List(AuthState state, Caller caller, AuthRoleListRequest request)
     {
         EtcdException.ThrowIf(AccessRules.CheckAdmin(state, caller));
@@ -195,7 +195,7 @@ public static class AuthRules
         return changed;
     }
 
-    // By their bytes, as Go does: UTF-16 puts some characters elsewhere.
+    // Sorts by UTF-8 bytes, as Go does. UTF-16 orders some characters differently.
     private static List<string> Sorted(IEnumerable<string> names) =>
         [.. names.Select(ByteString.CopyFromUtf8).Order(KeyComparer.Instance).Select(static name => name.ToStringUtf8())];
 }

@@ -6,12 +6,12 @@ using Granary.Protos;
 namespace Granary.Mvcc.Auth;
 
 /// <summary>
-/// Users, roles and whether authentication is on, at one auth revision. It never changes: <see cref="With"/> makes the next one. Its
-/// messages are not to be changed either.
+/// Users, roles and whether authentication is enabled, at one auth revision. The state is immutable: <see cref="With"/> creates the next
+/// one. Its protobuf messages must not be modified either.
 /// </summary>
 public sealed class AuthState
 {
-    /// <summary>The user without whom authentication can't be on, and the role that may do anything.</summary>
+    /// <summary>The name of the user that must exist to enable authentication, and of the role that has all permissions.</summary>
     public const string Root = "root";
 
     public static readonly AuthState Initial = new(
@@ -31,21 +31,21 @@ public sealed class AuthState
 
     public bool IsEnabled { get; }
 
-    /// <summary>1 as long as nothing was changed.</summary>
+    /// <summary>The auth revision; 1 until the first change.</summary>
     public ulong Revision { get; }
 
     /// <summary>The auth revision at which authentication was last turned on.</summary>
     public ulong EnabledAt { get; }
 
-    /// <summary>By name.</summary>
+    /// <summary>The users by name.</summary>
     public ImmutableDictionary<string, User> Users { get; }
 
-    /// <summary>By name.</summary>
+    /// <summary>The roles by name.</summary>
     public ImmutableDictionary<string, Role> Roles { get; }
 
-    /// <summary>A state that was kept.</summary>
-    /// <param name="all">All that is in it.</param>
-    /// <param name="enabledAt">When authentication was last turned on.</param>
+    /// <summary>Restores a persisted state.</summary>
+    /// <param name="all">The entire content of the state.</param>
+    /// <param name="enabledAt">The auth revision at which authentication was last enabled.</param>
     public static AuthState Of(AuthChange all, ulong enabledAt)
     {
         var state = Initial.With(all);
@@ -81,7 +81,7 @@ public sealed class AuthState
             roles.ToImmutable());
     }
 
-    /// <summary>What a user may do, or null when there is no such user. Found once for each auth revision.</summary>
+    /// <summary>A user's permissions, or null if there is no such user. The result is cached for this auth revision.</summary>
     public UserAccess? AccessOf(string name)
     {
         if (_access.TryGetValue(name, out var access))

@@ -1,6 +1,6 @@
 namespace Granary.Mvcc.Auth;
 
-/// <summary>On whose behalf a request is made. Every request that reaches data carries one.</summary>
+/// <summary>The identity on whose behalf a request is made. Every request that accesses data carries one.</summary>
 public sealed record Caller
 {
     private Caller(string? user, ulong? tokenRevision, bool isServer)
@@ -10,24 +10,24 @@ public sealed record Caller
         IsServer = isServer;
     }
 
-    /// <summary>Somebody who has not said who they are.</summary>
+    /// <summary>An unauthenticated caller.</summary>
     public static readonly Caller Nobody = new(null, null, isServer: false);
 
-    /// <summary>The server itself: expiry of leases, auto-compaction, health. It may do anything.</summary>
+    /// <summary>The server itself, for lease expiry, auto-compaction and health checks. It has all permissions.</summary>
     public static readonly Caller Server = new(null, null, isServer: true);
 
-    /// <summary>The user's name; null for nobody.</summary>
+    /// <summary>The user's name; null for an unauthenticated caller and for the server.</summary>
     public string? User { get; }
 
-    /// <summary>The auth revision that the token names: it holds for no later one. Null for a token that holds for any.</summary>
+    /// <summary>The token's auth revision; the token is invalid at any later one. Null if the token is valid at every revision.</summary>
     public ulong? TokenRevision { get; }
 
     public bool IsServer { get; }
 
-    /// <summary>A user who has proved to be that one.</summary>
+    /// <summary>An authenticated user.</summary>
     public static Caller Of(string user, ulong? tokenRevision = null) => new(user, tokenRevision, isServer: false);
 
-    /// <summary>The caller that these parts describe: it has come from another silo.</summary>
+    /// <summary>Reconstructs a caller that was received from another silo.</summary>
     public static Caller Restore(string? user, ulong? tokenRevision, bool isServer) =>
         isServer ? Server : user is null ? Nobody : Of(user, tokenRevision);
 }

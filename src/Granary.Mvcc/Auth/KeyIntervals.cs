@@ -3,12 +3,14 @@ using Granary.Mvcc.Keys;
 
 namespace Granary.Mvcc.Auth;
 
-/// <summary>A set of keys as disjoint intervals in key order; those that overlap or touch are one. A look-up takes O(log n).</summary>
+/// <summary>
+/// A set of keys as disjoint intervals in key order. Overlapping or adjacent intervals are merged. A lookup takes O(log n).
+/// </summary>
 public sealed class KeyIntervals
 {
     public static readonly KeyIntervals Empty = new([]);
 
-    // Exclusive ends; null has no end, and only the last interval has none.
+    // The ends are exclusive. Null means unbounded, which only the last interval can be.
     private readonly (ByteString Start, ByteString? End)[] _intervals;
 
     private KeyIntervals((ByteString Start, ByteString? End)[] intervals) => _intervals = intervals;
@@ -36,8 +38,8 @@ public sealed class KeyIntervals
     }
 
     /// <summary>
-    /// Whether all keys of a range are in one interval. Of a range that holds no key, since its end is not behind its start, the start
-    /// must be: so it is in etcd.
+    /// Whether one interval contains all keys of a range. If the range is empty because its end is not after its start, the start must be
+    /// in an interval, as in etcd.
     /// </summary>
     public bool Contains(KeyRange range)
     {
@@ -51,10 +53,10 @@ public sealed class KeyIntervals
             || (!range.IsOpenEnded && KeyRange.Compare(range.End, end) <= 0);
     }
 
-    /// <summary>Where the interval ends that a key is in.</summary>
+    /// <summary>Finds the end of the interval that contains a key.</summary>
     /// <param name="key">Any key.</param>
-    /// <param name="end">The first key behind it; null when it has no end.</param>
-    /// <returns>False when the key is in none.</returns>
+    /// <param name="end">The first key after the interval; null if the interval is unbounded.</param>
+    /// <returns>False if no interval contains the key.</returns>
     public bool TryFindEnd(ByteString key, out ByteString? end)
     {
         var found = Find(key);

@@ -67,7 +67,7 @@ public sealed record EtcdError(StatusCode Code, string Text)
     public static readonly EtcdError UserWithoutPassword =
         new(StatusCode.Unknown, "auth: authentication failed, password was given for no password user");
 
-    /// <summary>Tokens are signed elsewhere.</summary>
+    /// <summary>The server can only verify tokens; they are signed elsewhere.</summary>
     public static readonly EtcdError VerifyOnly = new(StatusCode.Unknown, "auth: token signing attempted with verify-only key");
 
     public static readonly EtcdError PermissionNotGiven = new(StatusCode.InvalidArgument, "etcdserver: permission not given");

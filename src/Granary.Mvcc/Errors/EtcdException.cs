@@ -1,7 +1,7 @@
 namespace Granary.Mvcc.Errors;
 
-/// <summary>A request ends with an <see cref="EtcdError"/>; crosses grain boundaries.</summary>
-/// <param name="error">What the client is told.</param>
+/// <summary>Fails a request with an <see cref="EtcdError"/>. It propagates across grain calls.</summary>
+/// <param name="error">The error that the client receives.</param>
 /// <param name="outcomeUnknown">True when the write may have been, or may still be, committed.</param>
 public sealed class EtcdException(EtcdError error, bool outcomeUnknown = false) : Exception(error.Text)
 {

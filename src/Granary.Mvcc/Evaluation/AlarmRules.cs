@@ -5,16 +5,16 @@ using Granary.Protos;
 
 namespace Granary.Mvcc.Evaluation;
 
-/// <summary>What may still be written while an alarm is up: without space what frees it, with a corrupt store nothing.</summary>
+/// <summary>The writes that an alarm allows: under NOSPACE only those that need no additional space, under CORRUPT none.</summary>
 public static class AlarmRules
 {
-    /// <summary>Why a write is refused, or null.</summary>
+    /// <summary>Returns the error with which a write is rejected, or null.</summary>
     public static EtcdError? Check(IMessage request, IKeyspaceView view) =>
         view.HasAlarm(AlarmType.Corrupt) ? EtcdError.Corrupt
         : view.HasAlarm(AlarmType.Nospace) && TakesSpace(request) ? EtcdError.NoSpace
         : null;
 
-    /// <summary>Whether a write may make the store larger: a txn does if any of its branches may, also one that is not taken.</summary>
+    /// <summary>Whether a write may grow the store. A txn may if any of its branches may, including one that is not taken.</summary>
     public static bool TakesSpace(IMessage request) =>
         request is PutRequest or LeaseGrantRequest || (request is TxnRequest txn && (Puts(txn.Success) || Puts(txn.Failure)));
 

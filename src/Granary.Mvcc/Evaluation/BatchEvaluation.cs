@@ -6,9 +6,9 @@ using Granary.Protos;
 namespace Granary.Mvcc.Evaluation;
 
 /// <summary>
-/// Decides the outcome of write requests one after the other, each on the state that the one before it left: the responses
-/// and the effects, nothing else. It assumes that the batch gets the revisions right behind the committed state;
-/// when the log gives others, <see cref="MoveTo"/> moves all that was assumed.
+/// Evaluates write requests in sequence, each on the state that the previous one left, and produces only their responses and effects. It
+/// assumes that the batch gets the revisions directly after the committed state. If the log assigns others, <see cref="MoveTo"/> shifts all
+/// assumed revisions.
 /// </summary>
 public sealed class BatchEvaluation
 {
@@ -20,9 +20,9 @@ public sealed class BatchEvaluation
     private readonly List<IMessage> _responses = [];
 
     /// <param name="committed">The state before the batch.</param>
-    /// <param name="decidesLarge">False: a deletion or revocation that is large is thrown out by <see cref="LargeDeletionException"/>, unless it is in a txn.</param>
-    /// <param name="listedDeletions">A deletion of more keys is large: it names them as a whole.</param>
-    /// <param name="listedBytes">So is one of pairs that are more bytes.</param>
+    /// <param name="decidesLarge">If false, a large deletion or revocation outside a txn throws <see cref="LargeDeletionException"/>.</param>
+    /// <param name="listedDeletions">A deletion of more keys than this is large, and is recorded as one bulk deletion.</param>
+    /// <param name="listedBytes">A deletion whose key-values exceed this many bytes is also large.</param>
     public BatchEvaluation(IKeyspaceView committed, bool decidesLarge = true, int listedDeletions = 2048, long listedBytes = 4 << 20)
     {
         _batch = new BatchState(committed);
@@ -31,7 +31,7 @@ public sealed class BatchEvaluation
         _txns = new TxnEvaluation(_batch, _puts, _deletions);
     }
 
-    /// <summary>Told how many bytes more have been read for the answers; may give up by throwing.</summary>
+    /// <summary>Called with the number of additional bytes read for the responses. It may throw to abort the request.</summary>
     public Action<long>? OnRead
     {
         get => _batch.OnRead;
@@ -44,28 +44,29 @@ public sealed class BatchEvaluation
     /// <summary>The effects of each request that changed something, in order. One commit, one revision.</summary>
     public IReadOnlyList<IReadOnlyList<Effect>> Commits => _batch.Commits;
 
-    /// <summary>How many changes all commits are together.</summary>
+    /// <summary>The total number of key changes in all commits.</summary>
     public long ChangeCount => _batch.ChangeCount;
 
-    /// <summary>Bytes of the values of pairs that are superseded, which are held until the batch is applied.</summary>
+    /// <summary>The size in bytes of the superseded values, which stay in memory until the batch is applied.</summary>
     public long SupersededBytes => _batch.SupersededBytes;
 
     /// <summary>
-    /// True when an outcome rests on the number that a revision of this very batch will have: then no other first revision will do.
+    /// Whether an outcome depends on the number of one of this batch's own revisions. If so, the batch cannot be given another first
+    /// revision.
     /// </summary>
     public bool ReliesOnFirstRevision => _batch.ReliesOnFirstRevision;
 
-    /// <summary>Leases that come or go, in order, at the place of the batch as a whole.</summary>
+    /// <summary>The lease grants and revocations, in order. They all take the batch's position in the log.</summary>
     public IReadOnlyList<LeaseChange> LeaseChanges => _leaseChanges;
 
-    /// <summary>What the batch rests on, and does, where leases are concerned.</summary>
+    /// <summary>The batch's read set and write set of leases.</summary>
     public LeaseFacts Leases => _batch.Leases;
 
-    /// <summary>Whether nothing was changed: then there is nothing to append.</summary>
+    /// <summary>Whether the batch changed nothing, so that there is nothing to append.</summary>
     public bool IsIdle => Commits.Count == 0 && _leaseChanges.Count == 0;
 
-    /// <summary>Decides a write of any kind, if its caller may make it.</summary>
-    /// <exception cref="EtcdException">It is refused.</exception>
+    /// <summary>Checks alarms and the caller's permissions, and evaluates a write of any kind.</summary>
+    /// <exception cref="EtcdException">The request is rejected.</exception>
     public IMessage Write(IMessage request, Caller caller, CancellationToken cancellationToken)
     {
         if ((AlarmRules.Check(request, _batch.View) ?? AccessRules.Check(_batch.View, caller, request, Leases.NoteRead)) is { } error)
@@ -84,7 +85,7 @@ public sealed class BatchEvaluation
         };
     }
 
-    /// <summary>Grants the lease with the id and the time to live that the request names; both are checked already.</summary>
+    /// <summary>Grants a lease with the request's ID and TTL, both of which have already been validated.</summary>
     public LeaseGrantResponse Grant(LeaseGrantRequest request) =>
         Decide(
             request,
@@ -101,7 +102,7 @@ public sealed class BatchEvaluation
             },
             default);
 
-    /// <summary>Ends a lease: all of its keys go in one commit, in key order.</summary>
+    /// <summary>Revokes a lease. All its keys are deleted in one commit, in key order.</summary>
     public LeaseRevokeResponse Revoke(LeaseRevokeRequest request, CancellationToken cancellationToken) =>
         Decide(
             request,
@@ -137,7 +138,7 @@ public sealed class BatchEvaluation
     public TxnResponse Txn(TxnRequest request, CancellationToken cancellationToken) =>
         Decide(request, static (self, request, token) => self._txns.Apply(request, token), cancellationToken);
 
-    /// <summary>Moves every revision that this evaluation assumed to where the log has put the batch.</summary>
+    /// <summary>Shifts every revision that this evaluation assumed to the batch's actual position in the log.</summary>
     public void MoveTo(long firstRevision)
     {
         var distance = firstRevision - FirstRevision;

@@ -4,15 +4,15 @@ using Granary.Protos;
 namespace Granary.Mvcc.Evaluation;
 
 /// <summary>
-/// Where the requests of a batch have brought the keyspace, and what their outcomes rest on. What the request at work changes stays by <see cref="Keep"/> or goes
-/// by <see cref="Undo"/>.
+/// The state of the keyspace after a batch's requests so far, and what their outcomes depend on. The current request's changes are kept by <see cref="Keep"/>
+/// or rolled back by <see cref="Undo"/>.
 /// </summary>
 internal sealed class BatchState(IKeyspaceView committed)
 {
-    // Of the values that one request keeps without naming them: they go into the log like others, which takes no more in one record.
+    // Limits the values that one request retains through ignore_value. They are logged like other values, and a record cannot hold more.
     private const long MostKeptBytes = 64 << 20;
 
-    // Of the request at work.
+    // The effects of the current request.
     private readonly List<Effect> _effects = [];
     private long _keptBytes;
 
@@ -24,24 +24,24 @@ internal sealed class BatchState(IKeyspaceView committed)
     /// <summary>The revision of the first commit; the others follow it without a gap.</summary>
     public long FirstRevision { get; set; } = committed.Revision + 1;
 
-    /// <summary>How many changes all commits are together.</summary>
+    /// <summary>The total number of key changes in all commits.</summary>
     public long ChangeCount { get; private set; }
 
-    /// <summary>Bytes of the values of pairs that are superseded.</summary>
+    /// <summary>The size in bytes of the superseded values.</summary>
     public long SupersededBytes { get; private set; }
 
-    /// <summary>Whether an outcome rests on the number that a revision of this very batch will have.</summary>
+    /// <summary>Whether an outcome depends on the number of one of this batch's own revisions.</summary>
     public bool ReliesOnFirstRevision { get; set; }
 
     public LeaseFacts Leases { get; } = new();
 
-    /// <summary>Told how many bytes more have been read for the answers; may give up by throwing.</summary>
+    /// <summary>Called with the number of additional bytes read for the responses. It may throw to abort the request.</summary>
     public Action<long>? OnRead { get; set; }
 
-    // The revision that the request at work gives to what it changes.
+    // The revision of the current request's changes.
     private long OwnRevision => FirstRevision + Commits.Count;
 
-    /// <summary>The head of an answer that is made now.</summary>
+    /// <summary>A response header for the batch's current revision.</summary>
     public ResponseHeader Header() => new() { Revision = View.Revision };
 
     public bool HasLease(long id)
@@ -50,9 +50,9 @@ internal sealed class BatchState(IKeyspaceView committed)
         return View.HasLease(id);
     }
 
-    /// <param name="request">What is put.</param>
-    /// <param name="previous">The pair that the key has now, if any.</param>
-    /// <exception cref="EtcdException">The request keeps more than can be written at once.</exception>
+    /// <param name="request">The put request.</param>
+    /// <param name="previous">The key's current version, if any.</param>
+    /// <exception cref="EtcdException">The values that the request retains are too large for one log record.</exception>
     public void Put(PutRequest request, KeyValue? previous)
     {
         _keptBytes += request.IgnoreValue ? previous!.Value.Length : 0;
@@ -72,7 +72,7 @@ internal sealed class BatchState(IKeyspaceView committed)
         Change(new Effect(false, pair, previous?.ModRevision ?? 0, previous), pair);
     }
 
-    /// <param name="pair">What the key has now.</param>
+    /// <param name="pair">The key's current version.</param>
     public void Delete(KeyValue pair)
     {
         Leases.NoteTouched(pair.Lease);
@@ -87,7 +87,7 @@ internal sealed class BatchState(IKeyspaceView committed)
         View.Revision = revision;
     }
 
-    /// <summary>Makes one commit of what the request at work has changed, if anything.</summary>
+    /// <summary>Turns the current request's changes, if any, into one commit.</summary>
     public void Keep()
     {
         if (_effects.Count > 0)

@@ -6,26 +6,26 @@ using Granary.Protos;
 
 namespace Granary.Mvcc.Evaluation;
 
-/// <summary>A committed state with the effects of a batch on top of it that is not committed yet.</summary>
+/// <summary>A committed state overlaid with the effects of an uncommitted batch.</summary>
 internal sealed class BatchView(IKeyspaceView committed) : IKeyspaceView
 {
-    // The newest pair of each key that the batch touched; null where it deleted the key.
+    // The latest version of each key that the batch changed; null if it deleted the key.
     private readonly Dictionary<ByteString, KeyValue?> _changed = new(KeyComparer.Instance);
 
-    // The keys of those in their order, from when a range of them is first asked for.
+    // The changed keys in key order, built when a range of them is first requested.
     private SortedSet<ByteString>? _order;
 
-    // What the batch has deleted as a whole; a pair that it has put since is among the changed ones.
+    // The batch's bulk deletions. A key that it has put since then is in _changed.
     private readonly List<BulkDeletion> _bulk = [];
     private int _keptBulk;
 
     // Leases that the batch has granted or revoked.
     private readonly Dictionary<long, bool> _leases = [];
 
-    // What _changed held before each change of the request at work, newest last.
+    // What _changed held before each change of the current request, newest last.
     private readonly List<(ByteString Key, bool WasChanged, KeyValue? Before)> _undo = [];
 
-    /// <summary>The revision that the batch has reached so far, if nobody else commits before it.</summary>
+    /// <summary>The revision that the batch has reached so far, assuming that no other batch commits first.</summary>
     public long Revision { get; set; } = committed.Revision;
 
     public long CompactedRevision => committed.CompactedRevision;
@@ -42,7 +42,7 @@ internal sealed class BatchView(IKeyspaceView committed) : IKeyspaceView
 
     public IReadOnlyList<ByteString> AttachedKeys(long lease, int max = int.MaxValue)
     {
-        // A lease that the batch itself has granted, or that it revoked before, starts without what was attached to its id.
+        // A lease that this batch has granted or revoked does not inherit the keys that were attached to its ID.
         if (!HasChanges)
         {
             return _leases.ContainsKey(lease) ? [] : committed.AttachedKeys(lease, max);
@@ -80,7 +80,7 @@ internal sealed class BatchView(IKeyspaceView committed) : IKeyspaceView
     public AttachedCount CountAttached(long lease, CancellationToken cancellationToken) =>
         HasChanges || _leases.ContainsKey(lease) ? AttachedCount.Of(AttachedKeys(lease)) : committed.CountAttached(lease, cancellationToken);
 
-    /// <summary>A lease comes or goes.</summary>
+    /// <summary>Records that a lease was granted or revoked.</summary>
     public void SetLease(long id, bool exists) => _leases[id] = exists;
 
     public KeyValue? Find(ByteString key, long revision)
@@ -149,7 +149,7 @@ internal sealed class BatchView(IKeyspaceView committed) : IKeyspaceView
         _order?.Add(key);
     }
 
-    /// <summary>Deletes keys as a whole.</summary>
+    /// <summary>Applies a bulk deletion.</summary>
     public void Delete(BulkDeletion deletion)
     {
         foreach (var (key, pair) in _changed.ToArray())
@@ -163,14 +163,14 @@ internal sealed class BatchView(IKeyspaceView committed) : IKeyspaceView
         _bulk.Add(deletion);
     }
 
-    /// <summary>What was changed since the last call stays.</summary>
+    /// <summary>Keeps the changes made since the last call.</summary>
     public void Keep()
     {
         _undo.Clear();
         _keptBulk = _bulk.Count;
     }
 
-    /// <summary>What was changed since the last <see cref="Keep"/> never was.</summary>
+    /// <summary>Rolls back the changes made since the last <see cref="Keep"/>.</summary>
     public void Undo()
     {
         _bulk.RemoveRange(_keptBulk, _bulk.Count - _keptBulk);
@@ -191,7 +191,7 @@ internal sealed class BatchView(IKeyspaceView committed) : IKeyspaceView
         _undo.Clear();
     }
 
-    /// <summary>Whether the pair that a key has in the committed state is deleted as one of many.</summary>
+    /// <summary>Whether a bulk deletion covers the key's committed version.</summary>
     private bool IsDeleted(ByteString key, long lease)
     {
         foreach (var deletion in _bulk)
@@ -205,7 +205,7 @@ internal sealed class BatchView(IKeyspaceView committed) : IKeyspaceView
         return false;
     }
 
-    /// <summary>Committed pairs and changed ones in one key order; a changed key hides its committed pair.</summary>
+    /// <summary>Merges committed and changed key-values in key order. A changed key hides its committed version.</summary>
     private sealed class MergedCursor(BatchView view, IPairCursor committed, List<KeyValuePair<ByteString, KeyValue?>> changed) : IPairCursor
     {
         private int _position = -1;

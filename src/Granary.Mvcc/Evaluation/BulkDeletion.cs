@@ -4,20 +4,20 @@ using Granary.Mvcc.Keys;
 namespace Granary.Mvcc.Evaluation;
 
 /// <summary>
-/// Names all keys of a range, or all that are attached to a lease, which a commit deletes: neither the log nor memory has to hold each of
-/// them. Which ones they are is decided by the state before the commit and by what the commit did before.
+/// A commit's deletion of all keys in a range, or of all keys attached to a lease, so that neither the log nor memory has to hold each key.
+/// The keys follow from the state before the commit and from the commit's earlier changes.
 /// </summary>
-/// <param name="Keys">The range; null when it is the keys of a lease.</param>
-/// <param name="Lease">The lease, if it is its keys.</param>
-/// <param name="Count">How many keys there are. Each takes a sub-revision, in key order.</param>
-/// <param name="Within">A range that all of them are in: of a lease, from the first of its keys to the last.</param>
+/// <param name="Keys">The range; null if a lease's keys are deleted.</param>
+/// <param name="Lease">The lease whose keys are deleted, if any.</param>
+/// <param name="Count">The number of keys. Each takes a sub-revision, in key order.</param>
+/// <param name="Within">A range that contains all the keys. For a lease, it spans from the first key to the last.</param>
 public sealed record BulkDeletion(KeyRange? Keys, long Lease, int Count, KeyRange Within)
 {
     public static BulkDeletion OfRange(KeyRange keys, int count) => new(keys, 0, count, keys);
 
     public static BulkDeletion OfLease(long lease, in AttachedCount attached) => new(null, lease, attached.Count, attached.Within);
 
-    /// <summary>Whether a key that is attached to a lease, or to none (0), is among them.</summary>
+    /// <summary>Whether the deletion covers a key that is attached to the given lease (0 for none).</summary>
     public bool Covers(ReadOnlySpan<byte> key, long lease) => Keys is { } keys ? keys.Contains(key) : lease == Lease;
 
     /// <inheritdoc cref="Covers(ReadOnlySpan{byte}, long)"/>

@@ -5,15 +5,15 @@ using CompareTarget = Granary.Protos.Compare.Types.CompareTarget;
 
 namespace Granary.Mvcc.Evaluation;
 
-/// <summary>Decides the compares of a txn on the state before it.</summary>
+/// <summary>Evaluates a txn's comparisons on the state before the txn.</summary>
 internal static class CompareEvaluation
 {
     private static readonly KeyValue Missing = new();
 
-    /// <param name="compare">One compare; with a range it must hold for each key, an empty range counts as one missing key.</param>
+    /// <param name="compare">One comparison. With a range it must hold for every key, and an empty range counts as one missing key.</param>
     /// <param name="view">The state before the txn.</param>
-    /// <param name="onRevisionRead">Told each pair whose revision decides.</param>
-    /// <param name="cancellationToken">Leaves a long range.</param>
+    /// <param name="onRevisionRead">Called for each key-value whose revision the result depends on.</param>
+    /// <param name="cancellationToken">Cancels the scan of a long range.</param>
     public static bool Holds(Compare compare, IKeyspaceView view, Action<KeyValue> onRevisionRead, CancellationToken cancellationToken)
     {
         var keys = new KeyRange(compare.Key, compare.RangeEnd);
@@ -62,7 +62,7 @@ internal static class CompareEvaluation
             onRevisionRead(pair);
         }
 
-        // A target that no enum names compares as equal, a result that no enum names holds: so does etcd.
+        // As in etcd, an unknown target compares as equal, and a comparison with an unknown result operator holds.
         var order = compare.Target switch
         {
             CompareTarget.Version => pair.Version.CompareTo(compare.Version),

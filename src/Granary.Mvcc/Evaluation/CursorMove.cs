@@ -1,14 +1,14 @@
 namespace Granary.Mvcc.Evaluation;
 
-/// <summary>Where a move has brought a cursor.</summary>
+/// <summary>The result of moving a cursor.</summary>
 public enum CursorMove
 {
-    /// <summary>To the next pair.</summary>
+    /// <summary>The cursor is on the next key-value.</summary>
     Pair,
 
-    /// <summary>Behind the last pair.</summary>
+    /// <summary>The cursor is past the last key-value.</summary>
     End,
 
-    /// <summary>To none yet: all it was to look at has been looked at. The next move goes on from there.</summary>
+    /// <summary>The budget ran out before a key-value was found. The next move continues from this position.</summary>
     Paused,
 }

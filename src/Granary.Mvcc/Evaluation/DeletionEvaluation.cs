@@ -3,14 +3,14 @@ using Granary.Protos;
 
 namespace Granary.Mvcc.Evaluation;
 
-/// <summary>Decides what deletions and the ends of leases delete. A large deletion names its keys as a whole.</summary>
-/// <param name="batch">What it works on.</param>
-/// <param name="decidesLarge">False: one that is large is thrown out by <see cref="LargeDeletionException"/>, unless it is in a txn.</param>
+/// <summary>Evaluates which keys a deletion or a lease revocation deletes. A large deletion is recorded as one bulk deletion.</summary>
+/// <param name="batch">The state of the batch.</param>
+/// <param name="decidesLarge">If false, a large deletion outside a txn throws <see cref="LargeDeletionException"/>.</param>
 /// <param name="listedDeletions">A deletion of more keys is large.</param>
-/// <param name="listedBytes">So is one of pairs that are more bytes.</param>
+/// <param name="listedBytes">A deletion whose key-values exceed this many bytes is also large.</param>
 internal sealed class DeletionEvaluation(BatchState batch, bool decidesLarge, int listedDeletions, long listedBytes)
 {
-    // Of what is stored in a range, pairs or not, so many times more is looked at for a deletion before it counts as a large one.
+    // A deletion also counts as large once it has scanned this multiple of the key limit in stored entries, live or not.
     private const int EntriesPerListed = 4;
 
     public DeleteRangeResponse Apply(DeleteRangeRequest request, bool isTxn, CancellationToken cancellationToken)
@@ -44,7 +44,7 @@ internal sealed class DeletionEvaluation(BatchState batch, bool decidesLarge, in
                         continue;
                     }
 
-                    // With its value, for the history: to read that later takes longer, and others wait then.
+                    // Read the value too, for the history. Reading it later takes longer and blocks other writes.
                     var pair = cursor.Read(withValue: true);
                     if (request.PrevKv)
                     {
@@ -121,7 +121,7 @@ internal sealed class DeletionEvaluation(BatchState batch, bool decidesLarge, in
         }
     }
 
-    /// <summary>The pairs that are attached to a lease, in key order; null when they are too many to be held, or to be found at once.</summary>
+    /// <summary>The key-values attached to a lease, in key order; null if there are too many to hold in memory or to find quickly.</summary>
     private List<KeyValue>? AttachedPairs(long lease, CancellationToken cancellationToken)
     {
         if (batch.View.HasVeryManyAttached(lease))

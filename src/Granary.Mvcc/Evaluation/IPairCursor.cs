@@ -3,24 +3,24 @@ using Granary.Protos;
 
 namespace Granary.Mvcc.Evaluation;
 
-/// <summary>Walks pairs in key order. Moving is cheap; only <see cref="Read"/> and <see cref="WriteTo"/> copy.</summary>
+/// <summary>Iterates over key-values in key order. Moving is cheap; only <see cref="Read"/> and <see cref="WriteTo"/> copy.</summary>
 public interface IPairCursor : IDisposable
 {
     /// <summary>
-    /// Goes on to the next pair. What is stored there but is no pair of the state takes time as well: <paramref name="budget"/> is how many
-    /// entries may be looked at, whatever they are, and is lowered by those that were.
+    /// Advances to the next key-value. Stored entries that are not visible in this state also take time, so <paramref name="budget"/>
+    /// limits the entries of any kind that may be scanned, and is reduced by the number scanned.
     /// </summary>
     CursorMove MoveNext(ref int budget);
 
-    /// <summary>The key of the pair under the cursor, until the next move.</summary>
+    /// <summary>The current key, valid until the next move.</summary>
     ReadOnlySpan<byte> Key { get; }
 
-    /// <summary>The lease of the pair under the cursor; 0 if it has none.</summary>
+    /// <summary>The current key-value's lease; 0 if it has none.</summary>
     long Lease { get; }
 
-    /// <summary>The pair under the cursor, without its value if that is not wanted. Not to be changed by the caller.</summary>
+    /// <summary>The current key-value, with or without its value. The caller must not modify it.</summary>
     KeyValue Read(bool withValue);
 
-    /// <summary>Writes the pair under the cursor as one of a range's answer (<see cref="KvsField"/>); returns the bytes that it took.</summary>
+    /// <summary>Encodes the current key-value as a field of a range response (<see cref="KvsField"/>), and returns the bytes written.</summary>
     int WriteTo(IBufferWriter<byte> target, bool withValue) => KvsField.Write(target, Read(withValue));
 }

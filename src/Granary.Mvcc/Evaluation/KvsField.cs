@@ -4,15 +4,17 @@ using Granary.Protos;
 
 namespace Granary.Mvcc.Evaluation;
 
-/// <summary>The pairs of a range's answer as protobuf writes them, each as a field of its own. Such fields may stand behind the others of their message.</summary>
+/// <summary>
+/// Encodes the key-values of a range response in protobuf's wire format, each as its own field. These fields may follow the message's other fields.
+/// </summary>
 public static class KvsField
 {
-    /// <summary>What stands before a pair at most: the field's tag and the length of the pair.</summary>
+    /// <summary>The maximum size of a key-value's prefix: the field's tag and the key-value's length.</summary>
     public const int MaxHeadBytes = 6;
 
     private const byte Tag = (RangeResponse.KvsFieldNumber << 3) | 2;
 
-    /// <summary>Writes what stands before a pair; returns its bytes.</summary>
+    /// <summary>Writes a key-value's prefix, and returns its size in bytes.</summary>
     public static int WriteHead(Span<byte> target, int pairBytes)
     {
         target[0] = Tag;
@@ -27,7 +29,7 @@ public static class KvsField
         return length;
     }
 
-    /// <summary>Writes a pair; returns the bytes that it took.</summary>
+    /// <summary>Writes a key-value, and returns the bytes written.</summary>
     public static int Write(IBufferWriter<byte> target, KeyValue pair)
     {
         var size = pair.CalculateSize();

@@ -1,4 +1,4 @@
 namespace Granary.Mvcc.Evaluation;
 
-/// <summary>A request deletes more than a batch that others wait in may: it is to be decided apart from them.</summary>
+/// <summary>A request deletes too much for a batch in which other writes wait. It must be evaluated separately.</summary>
 public sealed class LargeDeletionException() : Exception("The deletion exceeds the size limit of its batch.");

@@ -1,6 +1,6 @@
 namespace Granary.Mvcc.Evaluation;
 
-/// <summary>A lease comes or goes.</summary>
+/// <summary>The grant or revocation of a lease.</summary>
 /// <param name="Id">The lease.</param>
-/// <param name="TtlSeconds">The time to live that it was granted; 0 when it is gone.</param>
+/// <param name="TtlSeconds">The granted TTL; 0 if the lease was revoked.</param>
 public readonly record struct LeaseChange(long Id, long TtlSeconds);

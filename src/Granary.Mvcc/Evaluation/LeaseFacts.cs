@@ -1,8 +1,8 @@
 namespace Granary.Mvcc.Evaluation;
 
 /// <summary>
-/// What a batch knows of leases: facts outside of its own range that its outcomes rest on, and what it does to them itself.
-/// The log refuses the batch when one of the facts has changed since.
+/// A batch's read set and write set of leases: the state outside its own range that its outcomes depend on, and its changes to that state.
+/// The batch conflicts if anything in the read set has changed since its evaluation.
 /// </summary>
 public sealed class LeaseFacts
 {
@@ -12,10 +12,10 @@ public sealed class LeaseFacts
     private HashSet<long>? _read;
     private HashSet<long>? _touched;
 
-    /// <summary>Leases whose existence decided something.</summary>
+    /// <summary>Leases whose existence an outcome depends on.</summary>
     public IReadOnlySet<long> Looked => _looked ?? None;
 
-    /// <summary>Leases whose attached keys decided something.</summary>
+    /// <summary>Leases whose attached keys an outcome depends on.</summary>
     public IReadOnlySet<long> Read => _read ?? None;
 
     /// <summary>Leases to which the batch attaches keys, or from which it detaches some.</summary>

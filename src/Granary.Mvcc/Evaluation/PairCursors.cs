@@ -1,12 +1,12 @@
 namespace Granary.Mvcc.Evaluation;
 
-/// <summary>Walks of a cursor that do not end between two pairs, but can be left there.</summary>
+/// <summary>Cursor moves that do not pause between two key-values, but can be canceled there.</summary>
 public static class PairCursors
 {
     private const int EntriesPerLook = 1024;
 
-    /// <summary>Goes on to the next pair, however far that is; false behind the last one.</summary>
-    /// <exception cref="OperationCanceledException">The caller has left.</exception>
+    /// <summary>Advances to the next key-value, however distant. Returns false after the last one.</summary>
+    /// <exception cref="OperationCanceledException">The caller canceled the operation.</exception>
     public static bool MoveNext(this IPairCursor cursor, CancellationToken cancellationToken)
     {
         while (true)

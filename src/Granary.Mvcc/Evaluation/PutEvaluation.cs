@@ -3,13 +3,13 @@ using Granary.Protos;
 
 namespace Granary.Mvcc.Evaluation;
 
-/// <summary>Decides puts, alone and in txns.</summary>
+/// <summary>Evaluates puts, both standalone and in txns.</summary>
 internal sealed class PutEvaluation(BatchState batch)
 {
-    /// <summary>Refuses a put that names a lease which does not exist, or keeps what is not there.</summary>
-    /// <param name="request">What is put.</param>
-    /// <param name="leaseFirst">Which error a put has that deserves both.</param>
-    /// <exception cref="EtcdException">It is refused.</exception>
+    /// <summary>Rejects a put whose lease does not exist, or that retains the value or lease of a missing key.</summary>
+    /// <param name="request">The put request.</param>
+    /// <param name="leaseFirst">Whether the lease error takes precedence if both errors apply.</param>
+    /// <exception cref="EtcdException">The request is rejected.</exception>
     public void Check(PutRequest request, bool leaseFirst)
     {
         if (leaseFirst)
@@ -28,13 +28,13 @@ internal sealed class PutEvaluation(BatchState batch)
         }
     }
 
-    /// <exception cref="EtcdException">It is refused.</exception>
+    /// <exception cref="EtcdException">The request is rejected.</exception>
     public PutResponse Apply(PutRequest request)
     {
         var previous = batch.View.Find(request.Key, batch.View.Revision);
         if (previous is null && (request.IgnoreValue || request.IgnoreLease))
         {
-            // There before the txn, deleted by it: nothing to keep, so the whole txn is refused.
+            // The key existed before the txn, which has deleted it. There is nothing to retain, so the whole txn is rejected.
             throw new EtcdException(EtcdError.KeyNotFound);
         }
 

@@ -3,10 +3,12 @@ using Granary.Mvcc.Keys;
 
 namespace Granary.Mvcc.Evaluation;
 
-/// <summary>Counts the keys of a range in steps: what the view has counted already is added, the rest is walked, and the view may remember it.</summary>
+/// <summary>
+/// Counts the keys of a range in steps. It uses the view's cached counts, scans the rest, and offers the new counts to the view's cache.
+/// </summary>
 public sealed class RangeCount : IDisposable
 {
-    /// <summary>How many keys a part has that is remembered.</summary>
+    /// <summary>The number of keys in each cached part.</summary>
     public const int KeysPerPart = 512;
 
     private readonly IKeyspaceView _view;
@@ -25,10 +27,12 @@ public sealed class RangeCount : IDisposable
         (Count, _uncounted) = keys.IsEmpty ? new KeyCount(0, []) : view.Counted(keys, revision);
     }
 
-    /// <summary>The keys so far.</summary>
+    /// <summary>The number of keys counted so far.</summary>
     public long Count { get; private set; }
 
-    /// <summary>Looks at up to <paramref name="maxEntries"/> further entries, which is lowered by them; true once all have been seen.</summary>
+    /// <summary>
+    /// Scans up to <paramref name="maxEntries"/> more entries and reduces it by the number scanned. Returns true when the count is complete.
+    /// </summary>
     public bool Step(ref int maxEntries)
     {
         for (; _next < _uncounted.Count; _next++)

@@ -9,8 +9,8 @@ using SortTarget = Granary.Protos.RangeRequest.Types.SortTarget;
 namespace Granary.Mvcc.Evaluation;
 
 /// <summary>
-/// Answers one Range on one state, in steps of bounded length, so that a long one can be left between two steps.
-/// The order fetch, count, filter, sort, truncate is etcd's: its effects can be seen from outside.
+/// Evaluates one Range request on one state, in bounded steps, so that a long scan can be canceled between two steps. The order of fetch,
+/// count, filter, sort and truncate is etcd's, because clients can observe its effects.
 /// </summary>
 public sealed class RangeEvaluation : IDisposable
 {
@@ -19,7 +19,7 @@ public sealed class RangeEvaluation : IDisposable
     private readonly long _revision;
     private readonly List<KeyValue> _pairs = [];
 
-    // How many pairs are read; those behind are only counted.
+    // The number of key-values to read. Later ones are only counted.
     private readonly long _fetchLimit;
     private readonly bool _readsValues;
     private IPairCursor? _cursor;
@@ -27,10 +27,10 @@ public sealed class RangeEvaluation : IDisposable
     private IBufferWriter<byte>? _message;
     private long _count;
 
-    // So much one step reads at most, however few entries that are.
+    // A step ends once it has read this many bytes, however few entries that is.
     private const long BytesPerStep = 1 << 20;
 
-    // Of a pair in memory, beside its key and value.
+    // The memory overhead of a key-value, in addition to its key and value.
     private const int PairBytes = 160;
 
     /// <exception cref="EtcdException">The revision is compacted or in the future.</exception>
@@ -55,21 +55,23 @@ public sealed class RangeEvaluation : IDisposable
             : request.Limit + 1;
     }
 
-    /// <summary>Bytes that the pairs read so far take in memory, roughly.</summary>
+    /// <summary>The approximate memory, in bytes, of the key-values read so far.</summary>
     public long Bytes { get; private set; }
 
     public static bool HasFilter(RangeRequest request) =>
         (request.MinModRevision | request.MaxModRevision | request.MinCreateRevision | request.MaxCreateRevision) != 0;
 
-    /// <summary>Whether the pairs of the answer are those that are read, in the order in which they are: then <see cref="WriteTo"/> can be used.</summary>
+    /// <summary>
+    /// Whether the response contains the key-values exactly as they are read, in the same order. If so, <see cref="WriteTo"/> can be used.
+    /// </summary>
     public static bool IsAsRead(RangeRequest request) =>
         !HasFilter(request) && !request.CountOnly && request.SortTarget == SortTarget.Key && request.SortOrder != SortOrder.Descend;
 
     /// <summary>
-    /// Has all pairs written to <paramref name="message"/> as the answer's message has them, those that were read before as well. <see cref="Response"/> is
-    /// then without pairs. An object for each of very many pairs would be dear.
+    /// Encodes all key-values, including those already read, into <paramref name="message"/> in the response's wire format. <see cref="Response"/> then
+    /// contains no key-values. This avoids the cost of one object per key-value in a large response.
     /// </summary>
-    /// <param name="message">Always the same.</param>
+    /// <param name="message">The target, which must be the same in every call.</param>
     public void WriteTo(IBufferWriter<byte> message)
     {
         if (_message is null)
@@ -85,11 +87,11 @@ public sealed class RangeEvaluation : IDisposable
         }
     }
 
-    /// <summary>The whole answer in one go. Its header names the state's revision.</summary>
+    /// <summary>Computes the whole response in one call. Its header has the state's revision.</summary>
     /// <param name="request">What to read.</param>
     /// <param name="view">The state.</param>
     /// <param name="cancellationToken">A token that cancels the operation.</param>
-    /// <param name="onBytes">Told from time to time how many bytes more have been read; may give up by throwing.</param>
+    /// <param name="onBytes">Called periodically with the number of additional bytes read. It may throw to abort the read.</param>
     public static RangeResponse Run(RangeRequest request, IKeyspaceView view, CancellationToken cancellationToken, Action<long>? onBytes = null)
     {
         using var evaluation = new RangeEvaluation(request, view);
@@ -107,7 +109,9 @@ public sealed class RangeEvaluation : IDisposable
         return evaluation.Response();
     }
 
-    /// <summary>Looks at up to <paramref name="maxEntries"/> further entries, pairs or not, less when they are large; true once all have been seen.</summary>
+    /// <summary>
+    /// Scans up to <paramref name="maxEntries"/> more entries, live or not, and fewer if they are large. Returns true when the scan is complete.
+    /// </summary>
     public bool Step(int maxEntries)
     {
         var keys = new KeyRange(_request.Key, _request.RangeEnd);
@@ -158,7 +162,7 @@ public sealed class RangeEvaluation : IDisposable
             }
             else if (_count - _fetchLimit == RangeCount.KeysPerPart)
             {
-                // Few are soonest counted one by one, of many the view may know the number.
+                // A few keys are fastest to count one by one. For many, the view may have a cached count.
                 _rest = new RangeCount(_view, new KeyRange(KeyRange.Successor(ByteString.CopyFrom(_cursor.Key)), keys.End), _revision);
                 return _rest.Step(ref maxEntries);
             }
@@ -167,7 +171,7 @@ public sealed class RangeEvaluation : IDisposable
         return move == CursorMove.End;
     }
 
-    /// <summary>The answer, once all steps are done.</summary>
+    /// <summary>The response, once all steps are done.</summary>
     public RangeResponse Response()
     {
         var response = new RangeResponse { Header = new ResponseHeader { Revision = _view.Revision }, Count = _count + (_rest?.Count ?? 0) };
@@ -218,7 +222,7 @@ public sealed class RangeEvaluation : IDisposable
         Bytes += PairBytes + pair.Key.Length + pair.Value.Length;
     }
 
-    /// <summary>The pair without its value: itself if it has none, else a copy.</summary>
+    /// <summary>The key-value without its value: the same instance if the value is empty, otherwise a copy.</summary>
     public static KeyValue WithoutValue(KeyValue pair) => pair.Value.IsEmpty ? pair : new KeyValue
     {
         Key = pair.Key,
@@ -236,7 +240,7 @@ public sealed class RangeEvaluation : IDisposable
 
     private void Sort()
     {
-        // A target without an order sorts upwards, but only what the limit let in.
+        // A sort target without an order sorts ascending, but only the key-values that were fetched within the limit.
         var descending = _request.SortOrder == SortOrder.Descend;
         if (_request.SortTarget == SortTarget.Key)
         {

@@ -4,10 +4,10 @@ using Granary.Protos;
 
 namespace Granary.Mvcc.Evaluation;
 
-/// <summary>What is wrong with a request by its shape alone, in the order in which etcd looks.</summary>
+/// <summary>Validates a request's structure, without any state, in the order of etcd's checks.</summary>
 public static class RequestChecks
 {
-    // The protobuf library reads messages of a hundred levels, and a nested txn has two; its answer must be readable too.
+    // The protobuf library parses up to 100 levels of nesting, and each nested txn takes two. The response must be parsable too.
     private const int MaxTxnDepth = 40;
 
     public static EtcdError? Check(RangeRequest request)
@@ -23,7 +23,7 @@ public static class RequestChecks
                 : null;
     }
 
-    /// <summary>The further checks of RangeStream, which answers in key order and unfiltered only.</summary>
+    /// <summary>The additional checks of RangeStream, which supports only key order and no filters.</summary>
     public static EtcdError? CheckStream(RangeRequest request)
     {
         if (Check(request) is { } error)
@@ -57,8 +57,9 @@ public static class RequestChecks
 
     public static EtcdError? Check(DeleteRangeRequest request) => request.Key.IsEmpty ? EtcdError.EmptyKey : null;
 
-    /// <param name="request">The txn, both branches and all nested txns of which are looked at.</param>
-    /// <param name="maxOps">Compares, success and failure operations may each count this many; a nested txn has what the outer one left.</param>
+    /// <param name="request">The txn. Both branches and all nested txns are checked.</param>
+    /// <param name="maxOps">The limit for each of the comparisons, success operations and failure operations. A nested txn gets what the outer
+    /// one leaves.</param>
     public static EtcdError? Check(TxnRequest request, int maxOps) => CheckShape(request, maxOps, MaxTxnDepth) ?? TxnKeyOverlap.Check(request);
 
     private static EtcdError? CheckShape(TxnRequest request, int maxOps, int depthLeft)

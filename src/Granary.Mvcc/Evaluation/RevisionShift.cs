@@ -3,10 +3,10 @@ using Granary.Protos;
 
 namespace Granary.Mvcc.Evaluation;
 
-/// <summary>Moves the revisions that a batch assumed for itself by one distance, each message once.</summary>
+/// <summary>Shifts the revisions that a batch assumed by a fixed distance. Each message is shifted once.</summary>
 internal sealed class RevisionShift(long committed, long distance)
 {
-    // Effects and responses share pairs: what was moved is not moved again.
+    // Effects and responses share key-values, which must not be shifted twice.
     private readonly HashSet<object> _moved = new(ReferenceEqualityComparer.Instance);
 
     public void Move(KeyValue? pair)
@@ -22,7 +22,7 @@ internal sealed class RevisionShift(long committed, long distance)
 
     public void Move(in Effect effect)
     {
-        // Nobody else has the pair of a deletion.
+        // A deletion's key-value is never shared.
         if (effect.IsDelete)
         {
             effect.Pair.ModRevision += distance;
@@ -98,7 +98,7 @@ internal sealed class RevisionShift(long committed, long distance)
         }
     }
 
-    // A header always names a "current" revision, even that before the batch: all of them move. A nested txn's is empty and stays.
+    // A header always holds the current revision, so it is shifted even if that precedes the batch. A nested txn's header stays empty.
     private void Move(ResponseHeader header)
     {
         if (header.Revision != 0)

@@ -4,10 +4,10 @@ using Granary.Protos;
 
 namespace Granary.Mvcc.Evaluation;
 
-/// <summary>Decides txns: first which branches, on the state before, then whether all of their operations may be, then one operation after the other.</summary>
+/// <summary>Evaluates txns: chooses the branches on the state before the txn, validates all their operations, and then applies them in order.</summary>
 internal sealed class TxnEvaluation(BatchState batch, PutEvaluation puts, DeletionEvaluation deletions)
 {
-    /// <exception cref="EtcdException">It is refused as a whole.</exception>
+    /// <exception cref="EtcdException">The whole txn is rejected.</exception>
     public TxnResponse Apply(TxnRequest request, CancellationToken cancellationToken)
     {
         var path = ChoosePath(request, cancellationToken);
@@ -18,7 +18,7 @@ internal sealed class TxnEvaluation(BatchState batch, PutEvaluation puts, Deleti
         return response;
     }
 
-    /// <summary>The branches that the compares choose, all of them decided on the state before the txn.</summary>
+    /// <summary>The branches that the comparisons select, all evaluated on the state before the txn.</summary>
     private TxnPath ChoosePath(TxnRequest request, CancellationToken cancellationToken)
     {
         var succeeded = true;
@@ -78,7 +78,7 @@ internal sealed class TxnEvaluation(BatchState batch, PutEvaluation puts, Deleti
             }
             else if (op.RequestCase == RequestOp.RequestOneofCase.RequestRange && op.RequestRange.Revision is not 0 and var revision)
             {
-                // Not "below 1 means current", as outside of a txn.
+                // Unlike outside a txn, a negative revision is not treated as the current one in this check.
                 if (revision > batch.View.Committed.Revision)
                 {
                     throw new EtcdException(EtcdError.FutureRevision);
@@ -127,7 +127,7 @@ internal sealed class TxnEvaluation(BatchState batch, PutEvaluation puts, Deleti
     {
         if (RangeEvaluation.HasFilter(request) && batch.View.HasChanges)
         {
-            // A filter may have weighed revisions that are only assumed yet.
+            // A filter may have compared revisions that are only assumed so far.
             batch.ReliesOnFirstRevision = true;
         }
 

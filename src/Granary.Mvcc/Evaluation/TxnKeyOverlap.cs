@@ -7,8 +7,8 @@ using Granary.Protos;
 namespace Granary.Mvcc.Evaluation;
 
 /// <summary>
-/// The rule that one txn puts a key at most once and never beside a delete of it on the same level. It compares plain byte
-/// intervals, as etcd does: an open-ended delete (<c>range_end</c> of one zero byte) is an inverted interval and overlaps nothing.
+/// Enforces that a txn puts a key at most once, and never together with a deletion of it at the same level. Like etcd, it compares plain
+/// byte intervals: an open-ended deletion (<c>range_end</c> of one zero byte) is an inverted interval and overlaps nothing.
 /// </summary>
 internal static class TxnKeyOverlap
 {
@@ -97,7 +97,9 @@ internal static class TxnKeyOverlap
             (_deletes.Count > 0 && nested._puts.Any(_deleted.Contains))
             || (_puts.Count < nested._puts.Count ? nested._puts.Overlaps(_puts) : _puts.Overlaps(nested._puts));
 
-        /// <summary>Adds what a nested branch touches, which is of no use afterwards. The fewer go to the more, so that deep nesting costs little.</summary>
+        /// <summary>
+        /// Merges in the keys of a nested branch, which is unusable afterwards. The smaller set is added to the larger, so deep nesting is cheap.
+        /// </summary>
         public void TakeOver(Touched nested)
         {
             if (_puts.Count < nested._puts.Count)

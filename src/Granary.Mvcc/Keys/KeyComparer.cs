@@ -3,7 +3,9 @@ using Google.Protobuf;
 
 namespace Granary.Mvcc.Keys;
 
-/// <summary>The order of keys, and their equality by a hash that is another one in each process: clients choose keys, and are not to choose which collide.</summary>
+/// <summary>
+/// Orders keys and compares them for equality. The hash has a per-process seed, because clients choose the keys and must not be able to force collisions.
+/// </summary>
 public sealed class KeyComparer : IComparer<ByteString>, IEqualityComparer<ByteString>
 {
     public static readonly KeyComparer Instance = new();

@@ -3,14 +3,14 @@ using Google.Protobuf;
 namespace Granary.Mvcc.Keys;
 
 /// <summary>
-/// The keys that a request names by <c>key</c> and <c>range_end</c>. It alone knows etcd's rules for the two:
-/// an empty end is the single key, the one byte zero is "every key from here on", an end at or below the key is empty.
+/// The keys that a request specifies with <c>key</c> and <c>range_end</c>. Only this type implements etcd's rules for the two: an empty end
+/// means the single key, a single zero byte means every key from the start on, and an end at or below the key means an empty range.
 /// </summary>
 public readonly record struct KeyRange(ByteString Start, ByteString End)
 {
     private static readonly ByteString OpenEnd = ByteString.CopyFrom(0);
 
-    /// <summary>Every key there can be.</summary>
+    /// <summary>All possible keys.</summary>
     public static readonly KeyRange All = new(OpenEnd, OpenEnd);
 
     public bool IsSingleKey => End.IsEmpty;
@@ -25,10 +25,10 @@ public readonly record struct KeyRange(ByteString Start, ByteString End)
         ? key.SequenceEqual(Start.Span)
         : key.SequenceCompareTo(Start.Span) >= 0 && (IsOpenEnded || key.SequenceCompareTo(End.Span) < 0);
 
-    /// <summary>The first key behind the range, or null when it has no end.</summary>
+    /// <summary>The first key after the range, or null if the range is unbounded.</summary>
     public ByteString? ExclusiveEnd() => IsSingleKey ? Successor(Start) : IsOpenEnded ? null : End;
 
-    /// <summary>The smallest key that sorts behind <paramref name="key"/>.</summary>
+    /// <summary>The smallest key that sorts after <paramref name="key"/>.</summary>
     public static ByteString Successor(ByteString key)
     {
         var next = new byte[key.Length + 1];
@@ -36,6 +36,6 @@ public readonly record struct KeyRange(ByteString Start, ByteString End)
         return UnsafeByteOperations.UnsafeWrap(next);
     }
 
-    /// <summary>Order of keys: unsigned bytes, the shorter first.</summary>
+    /// <summary>Compares keys lexicographically by unsigned bytes. A prefix sorts first.</summary>
     public static int Compare(ByteString left, ByteString right) => left.Span.SequenceCompareTo(right.Span);
 }

@@ -3,23 +3,24 @@ using Google.Protobuf;
 namespace Granary.Mvcc.Keys;
 
 /// <summary>
-/// Finds the ranges that contain a key in O(log n + found): single keys by hash, the others in a treap by start that knows the
-/// furthest end below each of its nodes.
+/// Finds the ranges that contain a key in O(log n + matches). Single keys are in a hash table. Other ranges are in a treap ordered by
+/// start, in which each node stores the greatest end in its subtree.
 /// </summary>
-/// <typeparam name="T">What belongs to one range.</typeparam>
+/// <typeparam name="T">The value associated with a range.</typeparam>
 public sealed class KeyRangeIndex<T>
     where T : class
 {
     private readonly Dictionary<ByteString, T> _keys = new(KeyComparer.Instance);
     private Node? _root;
 
-    // Of the priorities, by which alone the tree stays shallow: a client that knew them could make it as deep as it has ranges.
+    // Generates the priorities, which alone keep the tree shallow. A client that could predict them could make it as deep as its number of
+    // ranges.
     private uint _random = (uint)Random.Shared.Next(1, int.MaxValue);
 
     /// <summary>Ranges in the index.</summary>
     public int Count { get; private set; }
 
-    /// <summary>What belongs to a range, made when the range is new. The range must not be empty.</summary>
+    /// <summary>Returns a range's value, and creates it if the range is new. The range must not be empty.</summary>
     public T GetOrAdd(KeyRange range, Func<T> create)
     {
         if (Find(range) is { } found)
@@ -77,7 +78,7 @@ public sealed class KeyRangeIndex<T>
                 continue;
             }
 
-            // Those on the left begin no later, so any of them that ends behind the key contains it.
+            // The ranges in the left subtree start no later, so any of them that ends after the key contains it.
             if (IsBefore(key, node.Range.ExclusiveEnd()) || (node.Left is { } left && IsBefore(key, left.FurthestEnd)))
             {
                 return true;
@@ -89,7 +90,7 @@ public sealed class KeyRangeIndex<T>
         return false;
     }
 
-    /// <summary>Adds what belongs to the ranges that contain <paramref name="key"/> to <paramref name="target"/>.</summary>
+    /// <summary>Adds the values of the ranges that contain <paramref name="key"/> to <paramref name="target"/>.</summary>
     public void FindContaining(ByteString key, List<T> target)
     {
         if (_keys.TryGetValue(key, out var value))
@@ -100,7 +101,7 @@ public sealed class KeyRangeIndex<T>
         Collect(_root, key, target);
     }
 
-    /// <summary>Adds what belongs to the ranges that have a key in common with <paramref name="range"/> to <paramref name="target"/>.</summary>
+    /// <summary>Adds the values of the ranges that overlap <paramref name="range"/> to <paramref name="target"/>.</summary>
     public void FindOverlapping(KeyRange range, List<T> target)
     {
         foreach (var (key, value) in _keys)
@@ -287,7 +288,7 @@ public sealed class KeyRangeIndex<T>
 
         public Node? Right { get; set; }
 
-        /// <summary>The furthest end of this and all nodes below; null when one of them has no end.</summary>
+        /// <summary>The greatest end in this node's subtree; null if one of its ranges is unbounded.</summary>
         public ByteString? FurthestEnd { get; private set; } = range.ExclusiveEnd();
 
         public void Update() => FurthestEnd = Further(Further(range.ExclusiveEnd(), Left), Right);

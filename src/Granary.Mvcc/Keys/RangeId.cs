@@ -1,6 +1,6 @@
 namespace Granary.Mvcc.Keys;
 
-/// <summary>Names one range of the range map for as long as the map holds it.</summary>
+/// <summary>Identifies a range for as long as it is in the range map.</summary>
 public readonly record struct RangeId(long Value)
 {
     public override string ToString() => Value.ToString(System.Globalization.CultureInfo.InvariantCulture);

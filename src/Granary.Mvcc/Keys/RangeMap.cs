@@ -3,8 +3,8 @@ using Google.Protobuf;
 namespace Granary.Mvcc.Keys;
 
 /// <summary>
-/// Which range owns which keys: ranges side by side that together cover the keyspace, immutable, with a version
-/// that grows with each change. Part of the replicated state.
+/// Maps keys to the ranges that own them. The ranges are adjacent and cover the keyspace. The map is immutable, has a version that
+/// increases with each change, and is part of the replicated state.
 /// </summary>
 public sealed class RangeMap
 {
@@ -46,7 +46,7 @@ public sealed class RangeMap
     public KeyRange KeysAt(int position) =>
         new(_starts[position], position + 1 < _starts.Length ? _starts[position + 1] : KeyRange.All.End);
 
-    /// <summary>A map whose ranges part at the given keys; ids count from 1.</summary>
+    /// <summary>Creates a map that is split at the given keys. Range IDs start at 1.</summary>
     public static RangeMap SplitAt(IEnumerable<ByteString> keys)
     {
         var ranges = new List<(RangeId, ByteString)> { (new RangeId(1), ByteString.Empty) };
