@@ -5,27 +5,27 @@ namespace Granary.Log.Engines;
 /// <summary>Keeps records in the order in which they were appended. One thread appends and flushes.</summary>
 public interface IRecordLog : IDisposable
 {
-    /// <summary>Bytes of the largest record that is taken.</summary>
+    /// <summary>The size in bytes of the largest record that the log accepts.</summary>
     int MaxRecordBytes { get; }
 
-    /// <summary>Cancelled when another process may append: this one is of no use any more.</summary>
+    /// <summary>Canceled when another process may append. This instance is then unusable.</summary>
     CancellationToken Lost => CancellationToken.None;
 
-    /// <summary>Whether no other process can append at this moment.</summary>
+    /// <summary>Whether this process is currently the only one that can append.</summary>
     bool IsLeading => true;
 
     /// <summary>
-    /// Returns once it is proved that this process alone appended until after the call began: what it then reads of its own state is no older
-    /// than any answer that was given before.
+    /// Confirms leadership: returns once it is certain that only this process appended until after the call started. A subsequent read of its
+    /// own state is then at least as recent as any response sent before the call.
     /// </summary>
-    /// <exception cref="Mvcc.Errors.EtcdException">Another process appends, or nobody knows in time.</exception>
+    /// <exception cref="Mvcc.Errors.EtcdException">Another process is the leader, or leadership could not be confirmed in time.</exception>
     ValueTask Prove(CancellationToken cancellationToken) => default;
 
-    /// <summary>Whether a record of this size would find room now.</summary>
+    /// <summary>Whether there is currently space for a record of this size.</summary>
     bool HasRoomFor(int maxBytes);
 
-    /// <summary>Begins a record behind the last one.</summary>
-    /// <exception cref="LogFullException">There is no room; nothing was staged and later records may fit again.</exception>
+    /// <summary>Starts a record after the last one.</summary>
+    /// <exception cref="LogFullException">There is no space. Nothing was staged, and later records may fit again.</exception>
     IBufferWriter<byte> BeginRecord(int maxBytes);
 
     /// <summary>Completes the record; it is durable after the next <see cref="Flush"/>.</summary>
@@ -33,17 +33,18 @@ public interface IRecordLog : IDisposable
     long EndRecord();
 
     /// <summary>Makes all completed records durable.</summary>
-    /// <exception cref="LogFailedException">Final: they may or may not be durable, and nothing can be appended any more.</exception>
+    /// <exception cref="LogFailedException">A permanent failure: the records may or may not be durable, and nothing more can be
+    /// appended.</exception>
     void Flush();
 
-    /// <summary>Says that what was flushed can be seen in this process: from now on others may show it too.</summary>
+    /// <summary>Reports that the flushed records are visible in this process, so that other members may publish them too.</summary>
     void Shown()
     {
     }
 
-    /// <summary>Says that records up to this index will never be read again. Any thread may call it.</summary>
+    /// <summary>Reports that the records up to this index will never be read again. Any thread may call it.</summary>
     void Recycle(long throughIndex);
 
-    /// <summary>Ends the log in order.</summary>
+    /// <summary>Closes the log cleanly.</summary>
     void Close();
 }

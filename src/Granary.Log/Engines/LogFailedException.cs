@@ -1,6 +1,8 @@
 namespace Granary.Log.Engines;
 
-/// <summary>A write or a flush failed, so what is durable is unknown. Final for this instance: open the log anew to find out.</summary>
+/// <summary>
+/// A write or a flush failed, so it is unknown what is durable. The failure is permanent for this instance; reopen the log to find out.
+/// </summary>
 public sealed class LogFailedException(string place, Exception inner)
     : Exception(
         $"Writing the log in {place} failed: {inner.Message} " +

@@ -1,6 +1,6 @@
 namespace Granary.Log.Engines;
 
-/// <summary>The record was not taken: no segment has room and no spare could be prepared. What was staged before is unhurt.</summary>
+/// <summary>The record was rejected: no segment has space and no spare could be prepared. Records staged earlier are unaffected.</summary>
 public sealed class LogFullException(string directory, Exception? inner)
     : Exception(
         $"No disk space for another log segment in {directory}: {inner?.Message ?? "the log is closing"} " +

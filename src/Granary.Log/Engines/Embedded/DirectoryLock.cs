@@ -3,13 +3,13 @@ using Microsoft.Win32.SafeHandles;
 
 namespace Granary.Log.Engines.Embedded;
 
-/// <summary>Keeps a directory for one open log at a time. The operating system lets go of it when the process dies.</summary>
+/// <summary>Locks a directory for one open log at a time. The operating system releases the lock when the process exits.</summary>
 public sealed class DirectoryLock : IDisposable
 {
-    /// <summary>The file in the directory that is held.</summary>
+    /// <summary>The name of the lock file in the directory.</summary>
     public const string FileName = "lock";
 
-    // What a file held by another is reported as: EWOULDBLOCK on Linux and on macOS, ERROR_SHARING_VIOLATION on Windows.
+    // The error codes for a file that is already locked: EWOULDBLOCK on Linux and macOS, ERROR_SHARING_VIOLATION on Windows.
     private const int HeldOnLinux = 11;
     private const int HeldOnMac = 35;
     private const int HeldOnWindows = unchecked((int)0x80070020);
@@ -18,7 +18,7 @@ public sealed class DirectoryLock : IDisposable
 
     private DirectoryLock(SafeFileHandle handle) => _handle = handle;
 
-    /// <exception cref="LogInUseException">Another has it.</exception>
+    /// <exception cref="LogInUseException">The directory is already locked.</exception>
     public static DirectoryLock Take(string directory)
     {
         try

@@ -8,10 +8,10 @@ internal sealed partial class DiskLogFile(SafeFileHandle handle) : ILogFile
 {
     private const int FromEnd = 2;
 
-    // Grows while the file is filled for the first time. If the file is ever shorter, somebody cut it, and records went with the end.
+    // Grows while the file is first filled. If the file is ever shorter than this, it was truncated externally and records were lost.
     private long _bytes = RandomAccess.GetLength(handle);
 
-    // Not by fstat, which reads the file's times too. Since Linux 6.13 the next write then gives the file a new time, and its flush takes half as long again.
+    // Avoids fstat, which also reads the timestamps. Since Linux 6.13 the next write then updates them, and its flush takes 50% longer.
     public long Length => !OperatingSystem.IsLinux() ? RandomAccess.GetLength(handle)
         : Seek(handle, 0, FromEnd) is >= 0 and var end ? end
         : throw new IOException($"lseek failed: {Marshal.GetLastPInvokeErrorMessage()}.");
@@ -33,7 +33,7 @@ internal sealed partial class DiskLogFile(SafeFileHandle handle) : ILogFile
 
     public void Write(ReadOnlySpan<byte> bytes, long offset)
     {
-        // Before writing, which would fill the gap with zeros.
+        // Check before writing, because the write would fill the gap with zeros.
         var length = Length;
         if (length < _bytes)
         {
@@ -52,8 +52,8 @@ internal sealed partial class DiskLogFile(SafeFileHandle handle) : ILogFile
             return;
         }
 
-        // Segments never change size, so their data is all there is to flush; .NET itself only offers fsync, which adds the times.
-        // Not tried again, not even after EINTR: after a failure the kernel may count unwritten pages as clean.
+        // Segments never change size, so only their data needs flushing. .NET offers only fsync, which also writes the timestamps. A
+        // failure is never retried, not even EINTR, because the kernel may then treat unwritten pages as clean.
         if (SyncData(handle) != 0)
         {
             throw new IOException($"fdatasync failed: {Marshal.GetLastPInvokeErrorMessage()}.");

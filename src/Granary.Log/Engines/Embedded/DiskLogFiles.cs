@@ -9,7 +9,7 @@ public sealed partial class DiskLogFiles : ILogFiles
     // open(2): read only, not inherited by child processes. Both values are the same on every Linux that .NET runs on.
     private const int ReadOnlyCloseOnExec = 0x80000;
 
-    // Files are renamed while they are open; other processes are kept away by the lock of the directory.
+    // Files are renamed while they are open. The directory lock keeps other processes out.
     private const FileShare Anything = FileShare.ReadWrite | FileShare.Delete;
 
     private DiskLogFiles()
@@ -34,7 +34,7 @@ public sealed partial class DiskLogFiles : ILogFiles
 
     public ILogFile Open(string path) => new DiskLogFile(File.OpenHandle(path, FileMode.Open, FileAccess.ReadWrite, Anything));
 
-    /// <summary>What the process may still write to the disk that holds this directory.</summary>
+    /// <summary>The free space available to this process on the disk that holds the directory.</summary>
     public static long FreeBytes(string directory) => new DriveInfo(directory).AvailableFreeSpace;
 
     public void Rename(string path, string newPath) => File.Move(path, newPath, overwrite: true);
@@ -43,7 +43,7 @@ public sealed partial class DiskLogFiles : ILogFiles
 
     public void SyncDirectory(string directory)
     {
-        // Elsewhere .NET gives no way to a directory's own flush; production is Linux.
+        // On other platforms .NET has no way to flush a directory. Production runs on Linux.
         if (!OperatingSystem.IsLinux())
         {
             return;

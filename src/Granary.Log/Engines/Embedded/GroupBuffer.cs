@@ -4,12 +4,12 @@ using System.Runtime.InteropServices;
 
 namespace Granary.Log.Engines.Embedded;
 
-/// <summary>Holds the records that wait for the next flush, laid out as they will stand on disk.</summary>
+/// <summary>Holds the records that wait for the next flush, in their on-disk layout.</summary>
 internal sealed class GroupBuffer : IBufferWriter<byte>
 {
     private const int InitialBytes = 64 << 10;
 
-    // A larger buffer is let go after the flush that needed it.
+    // A larger buffer is released after the flush that needed it.
     private const int RetainedBytes = 8 << 20;
 
     // Writers may ask for a little more than they use, at the very end of a record as well.
@@ -18,7 +18,7 @@ internal sealed class GroupBuffer : IBufferWriter<byte>
     private readonly List<StagedGroup> _groups = [];
     private byte[] _bytes = new byte[InitialBytes];
 
-    // How far finished records reach, and the open record's payload.
+    // The end of the finished records, followed by the write position and the limit of the open record's payload.
     private int _end;
     private int _written;
     private int _limit;
@@ -31,7 +31,7 @@ internal sealed class GroupBuffer : IBufferWriter<byte>
 
     public int Records { get; private set; }
 
-    /// <summary>Begins a group for <paramref name="room"/> bytes of a segment.</summary>
+    /// <summary>Starts a group that may use <paramref name="room"/> bytes of a segment.</summary>
     public void BeginGroup(SpareSegment? spare, long room)
     {
         _groups.Add(new StagedGroup(spare, _end, room));
@@ -39,7 +39,7 @@ internal sealed class GroupBuffer : IBufferWriter<byte>
         _end += GroupHeader.Bytes;
     }
 
-    /// <summary>Begins a record in the last group, which must have room for it.</summary>
+    /// <summary>Starts a record in the last group, which must have space for it.</summary>
     public void BeginRecord(int maxBytes)
     {
         _written = checked(_end + GroupHeader.RecordLengthBytes);
@@ -76,10 +76,10 @@ internal sealed class GroupBuffer : IBufferWriter<byte>
     }
 
     /// <summary>Completes a group with its header and its padding.</summary>
-    /// <returns>The group's bytes as they are to be on disk.</returns>
+    /// <returns>The group's bytes in their on-disk form.</returns>
     public ReadOnlySpan<byte> Seal(StagedGroup group, uint seed, long firstIndex)
     {
-        // The padding may reach into the header of the group behind, which is sealed later.
+        // The padding may overlap the header of the next group, which is sealed later.
         var bytes = _bytes.AsSpan(group.Start, (int)GroupHeader.BytesOfGroup(group.BodyBytes));
         bytes[(GroupHeader.Bytes + group.BodyBytes)..].Clear();
         GroupHeader.Seal(bytes, seed, firstIndex, group.BodyBytes, group.Records);
@@ -118,7 +118,7 @@ internal sealed class GroupBuffer : IBufferWriter<byte>
 
     private void Reserve(int from, int count)
     {
-        // The padding behind the last record is part of the buffer as well.
+        // The buffer also holds the padding after the last record.
         var needed = checked(from + count + GroupHeader.Alignment);
         if (needed > _bytes.Length)
         {

@@ -4,19 +4,20 @@ using Granary.Storage.Checksums;
 namespace Granary.Log.Engines.Embedded;
 
 /// <summary>
-/// Stands before a group, the records that one flush makes durable: the unit that is either whole or not there.
+/// The header of a group: the records that one flush makes durable. A group is atomic: either complete or absent.
 /// <code>
-/// 0 crc32c of the header, u32     8  index of the first record, u64     20 number of records, u32
-/// 4 crc32c of the body, u32       16 bytes of the body, u32             24 the body: per record u32 length and payload
+///  0 crc32c of the header, u32     8  index of the first record, u64     20 number of records, u32
+///  4 crc32c of the body, u32       16 bytes of the body, u32             24 the body: per record u32 length and payload
 /// </code>
-/// A group begins at a multiple of 8. Zero records: the mark of an orderly end.
+/// A group starts at a multiple of 8. A group with zero records is the clean shutdown marker.
 /// <para>
-/// Why groups, not single records, carry the checksums: a power cut may leave any subset of the sectors of one write. With a
-/// checksum per record, an intact record behind a torn one would look like damage in the middle, though nothing acknowledged was lost.
-/// As a group begins only when the one before it has been flushed, the mere header of a later group proves that an invalid group
-/// was durable once. Hence the checksum of its own: it is proof even when its body is torn.
+/// Checksums cover groups rather than single records because a power loss may persist any subset of one write's sectors.
+/// With a checksum per record, an intact record after a torn one would look like damage in the middle of the log,
+/// although nothing acknowledged was lost. A group is written only after the previous one has been flushed, so the
+/// header of a later group alone proves that an invalid group was once durable. That is why the header has its own
+/// checksum: it remains proof even if its body is torn.
 /// </para>
-/// Both checksums begin with the log's identity and cover the index, so what a segment held in an earlier life never passes for new.
+/// Both checksums are seeded with the log's ID and cover the index, so stale content of a recycled segment never passes as new.
 /// </summary>
 internal readonly record struct GroupHeader(uint BodyCrc, long FirstIndex, int BodyBytes, int Records)
 {
@@ -37,7 +38,7 @@ internal readonly record struct GroupHeader(uint BodyCrc, long FirstIndex, int B
 
     public static long RecordBytes(long payloadBytes) => RecordLengthBytes + payloadBytes;
 
-    /// <summary>What every checksum of a log begins with.</summary>
+    /// <summary>The seed of a log's group checksums.</summary>
     public static uint Seed(Guid logId)
     {
         Span<byte> bytes = stackalloc byte[16];
@@ -45,7 +46,7 @@ internal readonly record struct GroupHeader(uint BodyCrc, long FirstIndex, int B
         return Crc32C.Compute(bytes);
     }
 
-    /// <summary>Writes the header before a body that stands at its place in <paramref name="group"/>.</summary>
+    /// <summary>Writes the header in front of a body that is already in place in <paramref name="group"/>.</summary>
     public static void Seal(Span<byte> group, uint seed, long firstIndex, int bodyBytes, int records)
     {
         BinaryPrimitives.WriteInt64LittleEndian(group[FirstIndexOffset..], firstIndex);

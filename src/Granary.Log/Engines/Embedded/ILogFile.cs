@@ -1,6 +1,6 @@
 namespace Granary.Log.Engines.Embedded;
 
-/// <summary>An open file of the log. Each method does all that it says, or throws.</summary>
+/// <summary>An open file of the log. Each method either completes fully or throws.</summary>
 public interface ILogFile : IDisposable
 {
     long Length { get; }

@@ -1,18 +1,18 @@
 namespace Granary.Log.Engines.Embedded;
 
 /// <summary>
-/// Decides what a log on disk holds, before a byte of it is changed or a record of it replayed.
+/// Determines the contents of a log on disk, before any byte is changed or any record is replayed.
 /// <para>
-/// The rules of writing on which it rests: a group is written only when the one before it has been flushed; a segment gets its name
-/// only when all records before its first are flushed and its own header is. So the first group that is not valid is the torn tail
-/// of a write that nobody was told of if it is in the last segment and no header of a later group exists behind it, and is damage to
-/// what was acknowledged otherwise. Damage to the very last group looks like a torn tail, unless the mark of an orderly end follows.
+/// It depends on two write-ordering invariants: a group is written only after the previous one has been flushed, and a segment gets its
+/// name only after all earlier records and its own header have been flushed. So the first invalid group is the torn tail of an
+/// unacknowledged write if it is in the last segment and no header of a later group follows it. Otherwise it is damage to acknowledged
+/// data. Damage to the very last group is indistinguishable from a torn tail, unless the clean shutdown marker follows.
 /// </para>
 /// </summary>
 internal static class LogVerification
 {
     /// <returns>What the log holds; null when the directory has no segment.</returns>
-    /// <exception cref="LogDamagedException">Something that was made durable is not there as it was.</exception>
+    /// <exception cref="LogDamagedException">Data that was made durable is missing or altered.</exception>
     public static VerifiedLog? Verify(string directory, ILogFiles files)
     {
         var segments = List(directory);
@@ -43,7 +43,7 @@ internal static class LogVerification
         return log;
     }
 
-    /// <summary>Hands over the records after <paramref name="after"/>, in order.</summary>
+    /// <summary>Replays the records after <paramref name="after"/>, in order.</summary>
     /// <returns>The bytes of the groups that hold them.</returns>
     public static long Replay(VerifiedLog log, ILogFiles files, long after, ReplayRecord replay)
     {
@@ -156,7 +156,7 @@ internal static class LogVerification
         var lastGroup = new GroupHeader(0, index, 0, Records: 0);
         var lastGroupOffset = offset;
 
-        // What stands behind the last record before the next segment is of no interest: a tail that was cut, or an earlier life.
+        // Ignore the bytes after the last record that precedes the next segment: they are a truncated tail or stale recycled content.
         while (next is null || index < next.FirstIndex)
         {
             if (!reader.TryReadGroup(offset, index, out var group, out _))

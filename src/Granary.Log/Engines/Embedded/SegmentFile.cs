@@ -2,7 +2,7 @@ using System.Globalization;
 
 namespace Granary.Log.Engines.Embedded;
 
-/// <summary>A segment of the log by its place on disk, and the names that files of a log have.</summary>
+/// <summary>The location of a log segment on disk, and the naming scheme of the log's files.</summary>
 /// <param name="Path">Ends in the first index, so that names sort in the order of the log.</param>
 /// <param name="FirstIndex">The first record that the segment holds, or will hold.</param>
 /// <param name="Bytes">Size of the file.</param>
@@ -10,10 +10,10 @@ internal sealed record SegmentFile(string Path, long FirstIndex, long Bytes)
 {
     public const string Extension = ".segment";
 
-    /// <summary>A whole, flushed file of a segment's size, whose content means nothing.</summary>
+    /// <summary>A complete, flushed file of a segment's size, whose content is meaningless.</summary>
     public const string SpareExtension = ".spare";
 
-    /// <summary>A spare that is still being written; worthless after a restart.</summary>
+    /// <summary>A spare that is still being written. It is deleted after a restart.</summary>
     public const string UnfinishedExtension = ".unfinished";
 
     private const int IndexDigits = 20;

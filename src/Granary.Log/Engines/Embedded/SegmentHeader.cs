@@ -36,7 +36,7 @@ internal readonly record struct SegmentHeader(Guid LogId, long FirstIndex, long 
         BinaryPrimitives.WriteUInt32LittleEndian(block[CrcOffset..], Checksum(block));
     }
 
-    /// <returns>What is wrong with the block; null when it is a header that this version can read.</returns>
+    /// <returns>The reason why the block is invalid; null if it is a header that this release can read.</returns>
     public static string? Read(ReadOnlySpan<byte> block, out SegmentHeader header)
     {
         header = new SegmentHeader(

@@ -24,7 +24,7 @@ public sealed partial class SegmentLog
     /// Replays the records after <paramref name="after"/> as <see cref="Open"/> does, but appends nothing and creates no file. The records are made durable
     /// first: a store that contains them must not be ahead of the log after a power loss.
     /// </summary>
-    /// <exception cref="LogDamagedException">The log is damaged, or does not fit <paramref name="after"/>.</exception>
+    /// <exception cref="LogDamagedException">The log is damaged, or is inconsistent with <paramref name="after"/>.</exception>
     internal static void ReplayTail(string directory, long after, ReplayRecord replay, ILogFiles files)
     {
         var found = Directory.Exists(directory) ? LogVerification.Verify(directory, files) : null;

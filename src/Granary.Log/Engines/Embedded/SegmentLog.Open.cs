@@ -6,20 +6,19 @@ namespace Granary.Log.Engines.Embedded;
 public sealed partial class SegmentLog
 {
     /// <summary>
-    /// Opens the log, or creates it when the directory has none. All of it is verified first; then its last group is made durable
-    /// once more, then its records are replayed.
+    /// Opens the log, or creates it if the directory has none. It verifies the whole log, makes the last group durable again, and then
+    /// replays the records.
     /// </summary>
     /// <param name="options">Settings.</param>
     /// <param name="after">The last record that the caller's state holds; 0 when it holds none.</param>
-    /// <param name="replay">Gets the records after that one, in order.</param>
-    /// <param name="logger">Told of what was found.</param>
+    /// <param name="replay">Receives the later records, in order.</param>
+    /// <param name="logger">Logs what was found.</param>
     /// <param name="files">For tests; the real file system when null.</param>
     /// <exception cref="ArgumentException">A setting is out of its range.</exception>
     /// <exception cref="LogInUseException">The log is open elsewhere.</exception>
-    /// <exception cref="LogDamagedException">
-    /// The log is not what was made durable, or does not fit <paramref name="after"/>. Nothing was changed or replayed.
-    /// </exception>
-    /// <exception cref="LogFullException">There is no room for the first segment.</exception>
+    /// <exception cref="LogDamagedException">The log differs from what was made durable, or is inconsistent with <paramref name="after"/>.
+    /// Nothing was changed or replayed.</exception>
+    /// <exception cref="LogFullException">There is no disk space for the first segment.</exception>
     /// <exception cref="LogFailedException">A write or a flush failed.</exception>
     public static SegmentLog Open(
         SegmentLogOptions options, long after, ReplayRecord replay, ILogger logger, ILogFiles? files = null)
@@ -100,10 +99,10 @@ public sealed partial class SegmentLog
     }
 
     /// <summary>
-    /// What could be read need not be on disk: a process that was killed, or whose flush failed, leaves its last group in the page
-    /// cache, in the second case even counted as clean. So the last group is written and flushed once more before anyone relies on
-    /// it; all before it were flushed before it was written. In the same go a torn group loses its header, its only part that could
-    /// ever be taken for something.
+    /// Readable data is not necessarily on disk. A process that was killed, or whose flush failed, leaves its last group in the page cache,
+    /// and after a failed flush the pages even count as clean. So the last group is rewritten and flushed before anything depends on it;
+    /// all earlier groups were flushed before it was written. The same write zeroes the header of a torn group, which is its only part that
+    /// could be mistaken for valid data.
     /// </summary>
     private static void MakeLastGroupDurable(string directory, VerifiedLog found, ILogFiles files)
     {

@@ -4,12 +4,12 @@ using Granary.Log.Commits;
 namespace Granary.Log.Engines.Embedded;
 
 /// <summary>
-/// Owns a log of records in segment files: one writer stages records and makes all of them durable with one flush.
-/// <see cref="Recycle"/> and the properties may be used from any thread, all else from one thread at a time.
+/// A log of records in segment files. A single writer stages records and makes them all durable with one flush. <see cref="Recycle"/> and
+/// the properties are thread-safe; all other members must be used by one thread at a time.
 /// </summary>
 public sealed partial class SegmentLog : IRecordLog
 {
-    // A segment is used by one part of so many when the next one is prepared.
+    // The next segment is prepared once 1/UsedBeforeNext of the current one is used.
     private const int UsedBeforeNext = 64;
 
     private readonly SegmentLogOptions _options;
@@ -23,7 +23,7 @@ public sealed partial class SegmentLog : IRecordLog
     private readonly Lock _segmentsLock = new();
     private readonly List<SegmentFile> _segments = [];
 
-    // Held during the file operations of Recycle, so that segments go oldest first.
+    // Held during the file operations of Recycle, so that segments are removed oldest first.
     private readonly Lock _recycling = new();
 
     private ILogFile? _current;
@@ -31,10 +31,10 @@ public sealed partial class SegmentLog : IRecordLog
     private long _lastIndex;
     private long _appendedBytes;
 
-    // The last thing in the log is the mark of an orderly end.
+    // Whether the log ends with the clean shutdown marker.
     private bool _endedOrderly;
 
-    // The first write or flush that failed: final, as nobody knows what it left on disk.
+    // The first write or flush that failed. The failure is permanent, because the state that it left on disk is unknown.
     private Exception? _failure;
     private bool _disposed;
 
@@ -48,7 +48,7 @@ public sealed partial class SegmentLog : IRecordLog
         Id = id;
     }
 
-    /// <summary>Identity of the log, made at its creation.</summary>
+    /// <summary>The log's ID, generated when it was created.</summary>
     public Guid Id { get; }
 
     /// <summary>The last durable record; 0 when there is none.</summary>
@@ -67,12 +67,12 @@ public sealed partial class SegmentLog : IRecordLog
     }
 
     /// <summary>
-    /// Bytes of log that a replay would read: what was appended, plus what the log held after <c>after</c> when it was opened. Only
-    /// grows; whoever flushes the replica every so many MiB compares it with its value at the start of the last flush.
+    /// The bytes of log that a replay would read: those appended, plus those that the log held after <c>after</c> when it was opened. The
+    /// value only grows. A caller that flushes the replica every few MiB compares it with its value at the start of the last flush.
     /// </summary>
     public long AppendedBytes => Volatile.Read(ref _appendedBytes);
 
-    /// <summary>What the segments, without the spares, take on disk.</summary>
+    /// <summary>The size of the segments on disk, excluding the spares.</summary>
     public long SizeBytes
     {
         get
@@ -89,7 +89,7 @@ public sealed partial class SegmentLog : IRecordLog
 
     public int MaxRecordBytes => _options.MaxRecordBytes;
 
-    /// <summary>Whether <see cref="BeginRecord"/> would find room now: lets a caller refuse a write without an exception.</summary>
+    /// <summary>Whether <see cref="BeginRecord"/> would find space now. Lets a caller reject a write without an exception.</summary>
     public bool HasRoomFor(int maxBytes)
     {
         RequireRecordSize(maxBytes);
@@ -97,12 +97,12 @@ public sealed partial class SegmentLog : IRecordLog
     }
 
     /// <summary>
-    /// Begins a record, which is written straight into the buffer of the next flush. Waits when the segments are full and the next
-    /// one is just being prepared.
+    /// Starts a record, which is written directly into the buffer of the next flush. Blocks if the segments are full and the next one is
+    /// still being prepared.
     /// </summary>
-    /// <param name="maxBytes">What the record takes at most; <see cref="SegmentLogOptions.MaxRecordBytes"/> bounds it.</param>
-    /// <returns>Takes the payload, until <see cref="EndRecord"/> or <see cref="CancelRecord"/>.</returns>
-    /// <exception cref="LogFullException">There is no room, and none can be made. Nothing was staged.</exception>
+    /// <param name="maxBytes">The record's maximum size, at most <see cref="SegmentLogOptions.MaxRecordBytes"/>.</param>
+    /// <returns>The writer for the payload, valid until <see cref="EndRecord"/> or <see cref="CancelRecord"/>.</returns>
+    /// <exception cref="LogFullException">The segments are full and no new one can be prepared. Nothing was staged.</exception>
     /// <exception cref="LogFailedException">A write or a flush has failed before.</exception>
     public IBufferWriter<byte> BeginRecord(int maxBytes)
     {
@@ -132,7 +132,7 @@ public sealed partial class SegmentLog : IRecordLog
         return _lastIndex + _buffer.Records;
     }
 
-    /// <summary>Drops the record that was begun, as if it had not been.</summary>
+    /// <summary>Discards the record in progress.</summary>
     public void CancelRecord()
     {
         RequireUsable();
@@ -143,10 +143,9 @@ public sealed partial class SegmentLog : IRecordLog
         }
     }
 
-    /// <summary>Makes all staged records durable: one write and one flush per segment they go into, which is one mostly.</summary>
-    /// <exception cref="LogFailedException">
-    /// A write or a flush failed, now or before. Records up to <see cref="LastIndex"/> are durable, of the others nobody knows.
-    /// </exception>
+    /// <summary>Makes all staged records durable, with one write and one flush per affected segment; usually there is only one.</summary>
+    /// <exception cref="LogFailedException">A write or a flush failed, now or earlier. Records up to <see cref="LastIndex"/> are durable;
+    /// the outcome of later ones is unknown.</exception>
     public void Flush()
     {
         RequireUsable();
@@ -155,7 +154,7 @@ public sealed partial class SegmentLog : IRecordLog
         {
             foreach (var group in _buffer.Groups)
             {
-                // In this order, each step flushed before the next: a segment that exists proves that all before it was durable.
+                // Each step is flushed before the next, so the existence of a segment proves that all earlier records were durable.
                 if (group.Spare is { } spare)
                 {
                     BeginSegment(spare, _lastIndex + 1);
@@ -173,8 +172,7 @@ public sealed partial class SegmentLog : IRecordLog
     }
 
     /// <summary>
-    /// Gives up the segments whose records are all needed no longer; they become spares, or are deleted when there are enough.
-    /// Thread-safe.
+    /// Releases the segments whose records are all obsolete. They become spares, or are deleted if there are enough spares. Thread-safe.
     /// </summary>
     /// <param name="throughIndex">All records up to this one are durable elsewhere.</param>
     /// <exception cref="LogFailedException">The directory could not be flushed, or a write or flush has failed before.</exception>
@@ -207,8 +205,8 @@ public sealed partial class SegmentLog : IRecordLog
     }
 
     /// <summary>
-    /// Ends in order: flushes what is staged, then marks the end, so that the next start can tell damage to the last group from a
-    /// write that was cut off. Without it, <see cref="Dispose"/> leaves the log as a crash would.
+    /// Shuts down cleanly: flushes the staged records and writes the clean shutdown marker, so that the next start can distinguish damage
+    /// to the last group from a torn write. Without this call, <see cref="Dispose"/> leaves the log as a crash would.
     /// </summary>
     /// <exception cref="LogFailedException">A write or a flush failed, now or before; the end is not marked.</exception>
     public void Close()
@@ -234,7 +232,7 @@ public sealed partial class SegmentLog : IRecordLog
 
     public void Dispose()
     {
-        // A recycling that is under way ends first: it uses the spares.
+        // Wait for a running Recycle, because it uses the spares.
         lock (_recycling)
         {
             if (_disposed)
@@ -266,7 +264,7 @@ public sealed partial class SegmentLog : IRecordLog
         }
     }
 
-    // Room for the mark of an orderly end is always left.
+    // Space is always reserved for the clean shutdown marker.
     private long RoomInCurrent => CurrentBytes - _tailOffset - GroupHeader.Bytes;
 
     private bool StagedHasRoomFor(int maxBytes) =>
@@ -285,7 +283,7 @@ public sealed partial class SegmentLog : IRecordLog
         WantSpareIfDue();
     }
 
-    // Not before the segment is used a little: a log that was just made is soon there, and small.
+    // Waits until part of the segment is used, so that a new log starts quickly and stays small.
     private void WantSpareIfDue()
     {
         if (_tailOffset >= CurrentBytes / UsedBeforeNext)
@@ -304,7 +302,7 @@ public sealed partial class SegmentLog : IRecordLog
         _current.Write(header, 0);
         _current.Flush();
 
-        // Replaces the segment before if that has no records, which had too little room for this one.
+        // This replaces the previous segment if it has no records, which happens when it was too small for this one.
         _files.Rename(spare.Path, segment.Path);
         _files.SyncDirectory(_options.Directory);
         _tailOffset = SegmentHeader.Bytes;

@@ -2,16 +2,16 @@ using Granary.Storage.Replicas;
 
 namespace Granary.Log.Engines.Embedded;
 
-/// <summary>Reads a log through as an opening would, without changing anything.</summary>
-/// <param name="FirstIndex">The first record that is there.</param>
-/// <param name="LastIndex">The last one.</param>
-/// <param name="Replayed">Records behind the state, all of which can be read.</param>
+/// <summary>Verifies a log as opening it would, without changing anything.</summary>
+/// <param name="FirstIndex">The index of the first record in the log.</param>
+/// <param name="LastIndex">The index of the last record.</param>
+/// <param name="Replayed">The number of records after the state's last one, all of which can be decoded.</param>
 public sealed record SegmentLogCheck(long FirstIndex, long LastIndex, long Replayed)
 {
     /// <param name="directory">The log's directory.</param>
     /// <param name="after">The last record that the state holds.</param>
-    /// <returns>What is there; null for no log at all, which fits a state that holds none of one.</returns>
-    /// <exception cref="LogDamagedException">It is not what was made durable, or does not fit the state.</exception>
+    /// <returns>The result; null if there is no log, which is valid only for a state that holds no records.</returns>
+    /// <exception cref="LogDamagedException">The log differs from what was made durable, or is inconsistent with the state.</exception>
     public static SegmentLogCheck? Run(string directory, long after)
     {
         var found = Directory.Exists(directory) ? LogVerification.Verify(directory, DiskLogFiles.Instance) : null;

@@ -4,8 +4,8 @@ namespace Granary.Log.Engines.Embedded;
 public sealed record SegmentLogOptions
 {
     /// <summary>
-    /// What no new segment takes from the disk: a store that can't flush can't give old segments back. As much as RocksDB wants to see
-    /// free before it recovers from a full disk (its memtables, 64 MiB), and a little more.
+    /// The disk space that new segments must leave free, because old segments cannot be released unless the store can flush. It is slightly
+    /// more than RocksDB requires to recover from a full disk (its memtables, 64 MiB).
     /// </summary>
     public const long ReservedDiskBytes = 72 << 20;
 
@@ -15,19 +15,19 @@ public sealed record SegmentLogOptions
     /// <summary>Size of a segment file. May change between starts: segments that exist keep theirs.</summary>
     public long SegmentBytes { get; init; } = 64L << 20;
 
-    /// <summary>Size of the first segment of a new log, which is written before the log can be used; null: as the others.</summary>
+    /// <summary>The size of a new log's first segment, which is written before the log can be used; null for the normal size.</summary>
     public long? FirstSegmentBytes { get; init; }
 
-    /// <summary>How many empty segments are kept ready, so that going on to the next one waits for no preallocation.</summary>
+    /// <summary>How many empty segments are kept ready, so that switching to the next segment does not wait for preallocation.</summary>
     public int SpareSegments { get; init; } = 1;
 
     /// <summary>
-    /// How many segments that are no longer needed are kept for reuse. As many as are recycled at a time, and no segment need ever
-    /// be prepared anew.
+    /// How many obsolete segments are kept for reuse. If this covers the number recycled at a time, no further segment needs to be
+    /// preallocated.
     /// </summary>
     public int MaxSpareSegments { get; init; } = 4;
 
-    /// <summary>The largest record that the log takes.</summary>
+    /// <summary>The size of the largest record that the log accepts.</summary>
     public int MaxRecordBytes { get; init; } = 16 << 20;
 
     /// <summary>How long to wait before trying again to prepare a spare segment, when that has failed (disk full).</summary>
@@ -57,7 +57,7 @@ public sealed record SegmentLogOptions
         Require(SpareRetryInterval > TimeSpan.Zero, nameof(SpareRetryInterval), $"must be positive, but is {SpareRetryInterval}");
     }
 
-    /// <summary>What groups may fill: a segment always keeps room for the mark of an orderly end.</summary>
+    /// <summary>The space available to groups. A segment always reserves space for the clean shutdown marker.</summary>
     internal static long RoomInEmptySegment(long segmentBytes) => segmentBytes - SegmentHeader.Bytes - GroupHeader.Bytes;
 
     private static void Require(bool holds, string setting, string rule)

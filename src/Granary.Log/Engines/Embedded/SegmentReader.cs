@@ -12,11 +12,11 @@ internal sealed class SegmentReader(ILogFile file, SegmentFile segment, uint see
     private int _windowLength;
 
     /// <summary>Reads the group that begins at <paramref name="offset"/>.</summary>
-    /// <param name="offset">Where to look.</param>
+    /// <param name="offset">The group's offset in the segment.</param>
     /// <param name="firstIndex">The index that its first record must have.</param>
     /// <param name="header">The group's header.</param>
     /// <param name="body">Valid until the next call.</param>
-    /// <returns>Whether there is such a group, and it is whole.</returns>
+    /// <returns>Whether such a group exists and is intact.</returns>
     public bool TryReadGroup(long offset, long firstIndex, out GroupHeader header, out ReadOnlySpan<byte> body)
     {
         header = default;
@@ -40,16 +40,16 @@ internal sealed class SegmentReader(ILogFile file, SegmentFile segment, uint see
     }
 
     /// <summary>
-    /// Looks for the header of a group that was written after the one that should begin at <paramref name="offset"/> with record
-    /// <paramref name="index"/> and is not valid. Further on, the same index proves as much as a higher one: that group follows a
-    /// mark of an orderly end, which takes no index.
+    /// Searches for the header of a group that was written after the invalid one, which should start at <paramref name="offset"/> with
+    /// record <paramref name="index"/>. At a later offset, the same index is as conclusive as a higher one: that group follows a clean
+    /// shutdown marker, which takes no index.
     /// </summary>
     /// <returns>Its offset; null when there is none in the rest of the segment.</returns>
     public long? FindLaterGroup(long index, long offset)
     {
         var invalidGroup = offset;
 
-        // Each record takes some bytes, which bounds the indexes that can be here; random bytes pass as one hardly ever.
+        // Every record has a minimum size, which bounds the possible indexes, so random bytes almost never pass as a header.
         var highestIndex = index + segment.Bytes / GroupHeader.RecordLengthBytes;
         while (segment.Bytes - offset >= GroupHeader.Bytes)
         {
@@ -71,7 +71,7 @@ internal sealed class SegmentReader(ILogFile file, SegmentFile segment, uint see
         return null;
     }
 
-    /// <summary>The next record of a group's body, which is cut off from it.</summary>
+    /// <summary>Returns the next record of a group's body, and advances the body past it.</summary>
     public static ReadOnlySpan<byte> TakeRecord(ref ReadOnlySpan<byte> body)
     {
         var length = BinaryPrimitives.ReadInt32LittleEndian(body);

@@ -2,10 +2,10 @@ using Microsoft.Extensions.Logging;
 
 namespace Granary.Log.Engines.Embedded;
 
-/// <summary>Owns the empty segments of a log: prepares them on a thread of its own, ahead of need, and gives them out.</summary>
+/// <summary>Owns a log's empty segments: prepares them in advance on a dedicated thread, and hands them out.</summary>
 internal sealed partial class SpareSegments : IDisposable
 {
-    // Linux caches a file in pieces as large as its first writes, and each flush goes through all blocks of a piece: with a MiB it takes a tenth longer.
+    // Linux caches a file in chunks as large as its first writes, and each flush visits all blocks of a chunk. With 1 MiB a flush takes 10% longer.
     private const int ZeroBytes = 64 << 10;
 
     private readonly SegmentLogOptions _options;
@@ -20,10 +20,10 @@ internal sealed partial class SpareSegments : IDisposable
     private bool _isWanted;
     private bool _stopping;
 
-    // Why the last attempt to prepare a spare failed; null when it succeeded, so that waiting for the next is worth while.
+    // Why the last attempt to prepare a spare failed; null if it succeeded, in which case callers may wait for the next spare.
     private Exception? _failure;
 
-    /// <summary>Takes over the spares that are in the directory, and removes what is of no use as one.</summary>
+    /// <summary>Adopts the spares in the directory, and deletes those that are unusable.</summary>
     public SpareSegments(SegmentLogOptions options, ILogFiles files, ILogger logger)
     {
         _options = options;
@@ -57,7 +57,7 @@ internal sealed partial class SpareSegments : IDisposable
         }
     }
 
-    /// <summary>Has spares prepared, from now until the next one is taken.</summary>
+    /// <summary>Requests that spares be prepared, until the next one is taken.</summary>
     public void Want()
     {
         if (!Volatile.Read(ref _isWanted))
@@ -70,7 +70,7 @@ internal sealed partial class SpareSegments : IDisposable
         }
     }
 
-    /// <summary>Waits for a spare that is being prepared, but not for a disk that is full.</summary>
+    /// <summary>Takes a spare. Waits for one that is being prepared, but not for space on a full disk.</summary>
     /// <exception cref="LogFullException">The last attempt to prepare one has failed.</exception>
     public SpareSegment Take()
     {
@@ -121,8 +121,8 @@ internal sealed partial class SpareSegments : IDisposable
             return false;
         }
 
-        // Before the file is given out: were its header rewritten while the directory on disk still has its old name, the log
-        // would be refused after a power cut. One segment at a time, so that none can vanish before an older one.
+        // Sync before the file is handed out. If its header were rewritten while the directory on disk still had its old name, the log
+        // would be rejected after a power loss. Each segment is synced separately, so that none can disappear before an older one.
         _files.SyncDirectory(_options.Directory);
         if (spare is not null)
         {
@@ -132,7 +132,7 @@ internal sealed partial class SpareSegments : IDisposable
 
         lock (_changed)
         {
-            // There may be room on the disk now: try at once.
+            // Disk space may be available now, so retry immediately.
             Monitor.PulseAll(_changed);
         }
 
@@ -209,8 +209,8 @@ internal sealed partial class SpareSegments : IDisposable
         }
     }
 
-    /// <summary>Makes a segment at once, which is not one of the spares.</summary>
-    /// <exception cref="IOException">There is no room for it, or the disk fails.</exception>
+    /// <summary>Creates a segment synchronously, without adding it to the spares.</summary>
+    /// <exception cref="IOException">There is no disk space for it, or the disk failed.</exception>
     public SpareSegment Make(long bytes)
     {
         var number = NextNumber();
@@ -228,8 +228,8 @@ internal sealed partial class SpareSegments : IDisposable
         }
         catch
         {
-            // Nothing of the log is in this file, so a failed flush of it says nothing about the log. What was written of it would
-            // only keep the disk full.
+            // This file holds no log data, so its failed flush does not affect the log. Delete it, because the partial file would only keep
+            // the disk full.
             file?.Dispose();
             DeleteIfPossible(unfinished);
             DeleteIfPossible(path);
@@ -237,7 +237,7 @@ internal sealed partial class SpareSegments : IDisposable
         }
     }
 
-    // By really writing: a file that is only given its size still needs a change of metadata at each first flush of a block.
+    // The zeros are really written: a file that is only given its size still needs a metadata update on the first flush of each block.
     private void FillWithZeros(ILogFile file, long bytes)
     {
         var zeros = new byte[Math.Min(ZeroBytes, bytes)];

@@ -6,7 +6,7 @@ internal sealed class StagedGroup(SpareSegment? spare, int start, long room)
     /// <summary>The segment that this group opens; null when it goes into the current one.</summary>
     public SpareSegment? Spare { get; } = spare;
 
-    /// <summary>Where in the buffer its header stands.</summary>
+    /// <summary>The offset of the group's header in the buffer.</summary>
     public int Start { get; } = start;
 
     public int Records { get; set; }

@@ -1,12 +1,13 @@
 namespace Granary.Log.Engines.Embedded;
 
-/// <summary>What a log on disk was found to hold.</summary>
-/// <param name="Id">Its identity.</param>
+/// <summary>The verified contents of a log on disk.</summary>
+/// <param name="Id">The log's ID.</param>
 /// <param name="Segments">Its segments in order; at least one.</param>
 /// <param name="LastIndex">Its last record.</param>
-/// <param name="LastGroupOffset">Where in the last segment its last group begins; equal to the tail when that segment has none.</param>
-/// <param name="TailOffset">Where in the last segment the next group goes.</param>
-/// <param name="EndedOrderly">Whether the mark of an orderly end is the last group.</param>
+/// <param name="LastGroupOffset">The offset of the last group in the last segment; equal to the tail offset if that segment has no
+/// group.</param>
+/// <param name="TailOffset">The offset in the last segment at which the next group is written.</param>
+/// <param name="EndedOrderly">Whether the last group is the clean shutdown marker.</param>
 internal sealed record VerifiedLog(
     Guid Id,
     IReadOnlyList<SegmentFile> Segments,

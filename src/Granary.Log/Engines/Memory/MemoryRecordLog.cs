@@ -2,7 +2,7 @@ using System.Buffers;
 
 namespace Granary.Log.Engines.Memory;
 
-/// <summary>Keeps nothing: for a replica in memory, which is gone with the process as well.</summary>
+/// <summary>A log that stores nothing, for an in-memory replica that is lost when the process exits.</summary>
 public sealed class MemoryRecordLog : IRecordLog
 {
     private readonly ArrayBufferWriter<byte> _forgotten = new();
@@ -22,7 +22,7 @@ public sealed class MemoryRecordLog : IRecordLog
 
     public void Flush()
     {
-        // Durable as far as memory is.
+        // There is nothing to make durable.
     }
 
     public void Recycle(long throughIndex)
