@@ -6,27 +6,30 @@ using Granary.Protos;
 
 namespace Granary.Storage.Replicas;
 
-/// <summary>One commit as the replica applied it: one revision, its changes in order, each with the pair that it superseded, unless it has too many.</summary>
+/// <summary>
+/// A commit as the replica applied it: one revision and its changes in order, each with the version that it superseded. A bulk deletion does not list its
+/// keys.
+/// </summary>
 /// <param name="Revision">The revision of all of its changes.</param>
-/// <param name="Effects">The changes; the place in the list is the sub-revision.</param>
-/// <param name="Span">The span of the commit, or nothing when no request in it is sampled.</param>
+/// <param name="Effects">The changes; the index in the list is the sub-revision.</param>
+/// <param name="Span">The trace span of the commit; default if none of its requests is sampled.</param>
 public sealed record AppliedCommit(long Revision, IReadOnlyList<Effect> Effects, ActivityContext Span)
 {
-    // A change, its messages and its place in lists, without its bytes.
+    // The memory of a change, its messages and its list slots, excluding key and value.
     private const int OverheadBytes = 256;
 
-    /// <summary>Whether each change is named; else they are to be read from the store.</summary>
+    /// <summary>Whether every change is listed; otherwise the changes must be read from the store.</summary>
     public bool IsListed { get; } = AreListed(Effects);
 
-    // The first change of each key, once that is asked for.
+    // The index of the first change of each key, built on first use.
     private Dictionary<ByteString, int>? _first;
 
     /// <summary>Roughly the memory that it takes.</summary>
     public long SizeBytes { get; } = Size(Effects);
 
     /// <summary>
-    /// The change as watchers are told of it: of a delete only key and mod revision, and with the pair that the key had before
-    /// this revision, which a create has not.
+    /// The change as a watch event. A delete has only the key and the mod revision. Except for a create, the event includes the version that the key had
+    /// before this revision.
     /// </summary>
     public Event EventAt(int sub)
     {
@@ -39,7 +42,7 @@ public sealed record AppliedCommit(long Revision, IReadOnlyList<Effect> Effects,
         };
     }
 
-    /// <summary>What the key was before the commit: of several changes of it here, only the first one has superseded that.</summary>
+    /// <summary>The key's version before the commit. If the commit changes the key several times, only the first change superseded it.</summary>
     private KeyValue? Before(Effect effect)
     {
         if (effect.PreviousModRevision != Revision)

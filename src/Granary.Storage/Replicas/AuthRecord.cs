@@ -5,7 +5,7 @@ using Granary.Protos;
 
 namespace Granary.Storage.Replicas;
 
-/// <summary>Users, roles or the switch of authentication change.</summary>
+/// <summary>A change to users, to roles, or to whether authentication is enabled.</summary>
 public sealed record AuthRecord(AuthChange Change) : LogRecord
 {
     private const byte Gone = 0;

@@ -7,8 +7,8 @@ using Granary.Storage.Stores;
 namespace Granary.Storage.Replicas;
 
 /// <summary>
-/// Users, roles and the state of authentication as records of their own family: kept, and handed on by snapshots. The first byte of a key
-/// says what it is; behind it comes the name. Values of users and roles are etcd's messages.
+/// Stores users, roles and the authentication state in their own family, which snapshots include. The first byte of a key is the record's kind, followed by
+/// the name. The values of users and roles are etcd's messages.
 /// </summary>
 internal static class AuthRecords
 {
@@ -37,7 +37,7 @@ internal static class AuthRecords
         batch.Put(Family.Auth, StateKey, value);
     }
 
-    /// <param name="batch">Takes the records.</param>
+    /// <param name="batch">The batch that receives the records.</param>
     /// <param name="change">What has changed.</param>
     /// <param name="enabledAt">When authentication was last turned on, this change included.</param>
     public static void Put(IStoreBatch batch, AuthChange change, ulong enabledAt)
@@ -58,8 +58,8 @@ internal static class AuthRecords
         PutState(batch, change.IsEnabled, change.Revision, enabledAt);
     }
 
-    /// <summary>All of it.</summary>
-    /// <exception cref="InvalidDataException">It is damaged.</exception>
+    /// <summary>Loads all users and roles, and the authentication state.</summary>
+    /// <exception cref="InvalidDataException">A record is damaged.</exception>
     public static AuthState Load(IStoreSnapshot snapshot)
     {
         var (isEnabled, revision, enabledAt) = ReadState(snapshot);
@@ -80,7 +80,7 @@ internal static class AuthRecords
         static AuthEntry Entry(AuthEntryKind kind, byte[] name, IMessage value) => new(kind, Encoding.UTF8.GetString(name), value);
     }
 
-    /// <summary>Whether authentication is on; the auth revision, which is 1 as long as nothing was changed, and that at which it was last turned on.</summary>
+    /// <summary>Whether authentication is enabled, the auth revision (1 until the first change), and the auth revision at which it was last enabled.</summary>
     public static (bool IsEnabled, ulong Revision, ulong EnabledAt) ReadState(IStoreSnapshot snapshot) =>
         snapshot.Read(Family.Auth, StateKey, 0, static (value, _) => value.Length == StateBytes
             ? Tuple.Create(
@@ -89,7 +89,7 @@ internal static class AuthRecords
             ? (state.Item1, state.Item2, state.Item3)
             : (false, 1, 0);
 
-    /// <summary>All of one kind, by name.</summary>
+    /// <summary>All records of one kind, ordered by name.</summary>
     public static IEnumerable<(byte[] Name, byte[] Message)> Read(IStoreSnapshot snapshot, byte kind)
     {
         using var cursor = snapshot.Scan(Family.Auth, [kind], [(byte)(kind + 1)]);

@@ -4,7 +4,9 @@ using Granary.Mvcc.Keys;
 
 namespace Granary.Storage.Replicas;
 
-/// <summary>A bulk deletion in bytes: the kind, the range or the lease and the range that its keys are in, the number of keys.</summary>
+/// <summary>
+/// Encodes a bulk deletion: the kind; the key range, or the lease and the range that contains its keys; the number of keys.
+/// </summary>
 internal static class BulkDeletionCodec
 {
     private const byte OfRange = 0;
@@ -32,7 +34,7 @@ internal static class BulkDeletionCodec
         target.Varint(deletion.Count);
     }
 
-    /// <exception cref="InvalidDataException">The bytes are no bulk deletion.</exception>
+    /// <exception cref="InvalidDataException">The bytes are not a valid bulk deletion.</exception>
     public static BulkDeletion Read(ref ByteReader reader) => reader.Byte() switch
     {
         OfRange => ReadOfRange(ref reader),

@@ -3,7 +3,7 @@ using System.Buffers.Binary;
 
 namespace Granary.Storage.Replicas;
 
-/// <summary>A growing buffer with the few encodings that keys, pairs and log records are made of. Reused: <see cref="Clear"/> keeps its memory.</summary>
+/// <summary>A growable buffer with the encodings for keys, key-values and log records. Reusable: <see cref="Clear"/> keeps its memory.</summary>
 public sealed class ByteWriter : IBufferWriter<byte>
 {
     private byte[] _buffer = new byte[512];

@@ -4,10 +4,10 @@ using Granary.Storage.Stores;
 
 namespace Granary.Storage.Replicas;
 
-/// <summary>The keys of a range that have changed behind a revision. Looked for bit by bit, so that nobody has to read all that has changed since.</summary>
+/// <summary>Finds the keys of a range that changed after a revision. The search is incremental, so the caller need not read every later event.</summary>
 internal sealed class ChangedKeys(IStoreSnapshot snapshot, KeyRange keys, long revision) : IDisposable
 {
-    // Of keys. With more it is given up.
+    // The limit on the total size of the keys found. Beyond it, the search is abandoned.
     private const int MaxBytes = 1 << 20;
 
     private readonly IStoreCursor _events = snapshot.Scan(Family.Events, StoredEvent.Key(revision + 1, 0), null);
@@ -15,9 +15,12 @@ internal sealed class ChangedKeys(IStoreSnapshot snapshot, KeyRange keys, long r
     private int _looked;
     private int _bytes;
 
-    /// <summary>The keys in their order, unless there are more changes than <paramref name="most"/>, those of earlier calls included, or very long keys.</summary>
-    /// <param name="most">How many changes may be looked at.</param>
-    /// <param name="budget">Is lowered by those that were.</param>
+    /// <summary>
+    /// The changed keys in key order. Null if there are too many changes for <paramref name="most"/>, counting earlier calls, or if the keys exceed the size
+    /// limit.
+    /// </summary>
+    /// <param name="most">The maximum number of changes to examine.</param>
+    /// <param name="budget">Decremented for each change examined.</param>
     public IEnumerable<ByteString>? Find(int most, ref int budget)
     {
         for (; _looked < most && _bytes <= MaxBytes; _looked++, budget--)

@@ -1,14 +1,14 @@
 namespace Granary.Storage.Replicas;
 
 /// <summary>
-/// Keeps applied commits in memory until those who follow the replica have read them. One thread publishes; any number read, each at its own
-/// place. What is kept for longer than it takes the collector to come by makes its pauses several times as long.
+/// Keeps applied commits in memory until the subscribers have read them. One thread publishes; any number read, each at its own position.
+/// Commits that survive a garbage collection make its pauses several times as long, so they are dropped early.
 /// </summary>
 /// <param name="revision">The revision before the first commit that is published.</param>
-/// <param name="maxBytes">What is kept at most for one who is behind; the newest commit always is.</param>
+/// <param name="maxBytes">The most that is retained for a lagging subscriber. The newest commit is always retained.</param>
 public sealed class CommitFeed(long revision, int maxBytes)
 {
-    // So much is kept whoever has read it: it is looked through now and then only.
+    // The feed is trimmed only occasionally, so up to this much is retained even if it has been read.
     private const int LeastBytes = 256 << 10;
 
     private readonly Lock _gate = new();
@@ -38,8 +38,8 @@ public sealed class CommitFeed(long revision, int maxBytes)
     }
 
     /// <summary>
-    /// Reads commits from a revision on, as many as are there and at most <paramref name="max"/>; none when it is still to come.
-    /// Null when the revision is no longer kept: it is to be read from the store.
+    /// Reads up to <paramref name="max"/> commits, starting at a revision. The list is empty if that revision is not published yet. Returns
+    /// null if it is no longer retained; the caller must then read it from the store.
     /// </summary>
     public IReadOnlyList<AppliedCommit>? Read(long from, int max)
     {
@@ -60,8 +60,8 @@ public sealed class CommitFeed(long revision, int maxBytes)
         }
     }
 
-    /// <summary>Has commits kept for somebody until they have read them.</summary>
-    /// <param name="next">The first revision that they are going to read.</param>
+    /// <summary>Registers a subscriber, for which commits are retained until it has read them.</summary>
+    /// <param name="next">The first revision that the subscriber will read.</param>
     public FeedFollower Follow(long next)
     {
         lock (_gate)
@@ -81,8 +81,8 @@ public sealed class CommitFeed(long revision, int maxBytes)
     }
 
     /// <summary>
-    /// Waits until a commit beyond <paramref name="revision"/> is published. To be awaited where there is a task scheduler, as in a grain: what
-    /// is bound to none goes on on the thread that publishes, and holds it up.
+    /// Waits until a commit after <paramref name="revision"/> is published. Await it under a task scheduler, as in a grain: otherwise the
+    /// continuation runs on the publishing thread and blocks it.
     /// </summary>
     public Task WaitBeyond(long revision, CancellationToken cancellationToken)
     {

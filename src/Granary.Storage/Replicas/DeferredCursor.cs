@@ -4,33 +4,35 @@ using Granary.Storage.Stores;
 
 namespace Granary.Storage.Replicas;
 
-/// <summary>The keys of a bulk deletion that the store has not done with, in their order: those whose pair it still shows, and those whose pair has left.</summary>
+/// <summary>
+/// Iterates in key order over the unprocessed keys of a bulk deletion: those whose version is still stored as current, and those whose version was moved early.
+/// </summary>
 internal sealed class DeferredCursor : IDisposable
 {
-    // How many pairs are passed one by one to the pair of the next attached key, before it is looked up.
+    // The number of single steps toward the next attached key's version before the cursor seeks instead.
     private const int MaxSteps = 8;
 
     private readonly DeferredDeletion _deletion;
     private readonly IReadOnlyList<DeferredDeletion> _deferred;
 
-    // Over the pairs of the range, or over the keys that are attached to the lease.
+    // Scans the key-values of the range, or the keys that are attached to the lease.
     private readonly IStoreCursor _stored;
 
-    // Over the pairs, beside the keys of the lease: both come in key order, so that most pairs are a step away.
+    // Scans the key-values in step with the lease's keys. Both are in key order, so the next version is usually one step away.
     private readonly IStoreCursor? _pairs;
     private bool _pairsLeft;
     private ImmutableSortedDictionary<ByteString, long>.Enumerator _moved;
 
-    // The next key of either, null when there is none left.
+    // The next key of each source; the stored key is null when none is left.
     private ByteString? _storedKey;
     private long _storedModRevision;
     private long _storedLease;
     private bool _movedLeft;
 
     /// <param name="deletion">The deletion.</param>
-    /// <param name="position">The first key to look at, not before the deletion's own position; empty for the first there is.</param>
+    /// <param name="position">The first key to examine, not before the deletion's own position; empty to start at the first key.</param>
     /// <param name="snapshot">The store.</param>
-    /// <param name="deferred">All deletions that are on their way.</param>
+    /// <param name="deferred">All unfinished bulk deletions.</param>
     public DeferredCursor(DeferredDeletion deletion, ByteString position, IStoreSnapshot snapshot, IReadOnlyList<DeferredDeletion> deferred)
     {
         _deletion = deletion;
@@ -61,10 +63,10 @@ internal sealed class DeferredCursor : IDisposable
 
     public ByteString Key { get; private set; } = ByteString.Empty;
 
-    /// <summary>The mod revision of the pair that was deleted.</summary>
+    /// <summary>The mod revision of the deleted version.</summary>
     public long ModRevision { get; private set; }
 
-    /// <summary>Whether that pair has left already.</summary>
+    /// <summary>Whether that version has already been moved to history.</summary>
     public bool IsMoved { get; private set; }
 
     public bool MoveNext()
@@ -94,7 +96,7 @@ internal sealed class DeferredCursor : IDisposable
         _moved.Dispose();
     }
 
-    /// <summary>Goes on to the next key whose pair is there and is this deletion's.</summary>
+    /// <summary>Advances to the next key whose version is still stored and belongs to this deletion.</summary>
     private void MoveStored()
     {
         while (_stored.MoveNext())
@@ -118,7 +120,7 @@ internal sealed class DeferredCursor : IDisposable
         _storedKey = null;
     }
 
-    /// <summary>Goes on to the pair of an attached key; false if it has none.</summary>
+    /// <summary>Advances to the current version of an attached key; false if it has none.</summary>
     private bool ReadNewest(ReadOnlySpan<byte> key)
     {
         for (var steps = 0; _pairsLeft; steps++)

@@ -2,7 +2,9 @@ using Google.Protobuf;
 
 namespace Granary.Storage.Replicas;
 
-/// <summary>Where to go on reading events: at one of a revision's, which may be very many.</summary>
+/// <summary>
+/// The position at which to resume reading events. It can be inside a revision, which may have very many events.
+/// </summary>
 /// <param name="Revision">The revision.</param>
 /// <param name="Sub">The sub-revision of the next event; 0 at the beginning of a revision.</param>
 /// <param name="Before">The key of the event before that one; null at the beginning of a revision.</param>

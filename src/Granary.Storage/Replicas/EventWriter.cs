@@ -3,27 +3,27 @@ using Granary.Storage.Stores;
 namespace Granary.Storage.Replicas;
 
 /// <summary>
-/// Adds events to a batch, each with the pair that it superseded: a small one behind the event, a large one in the history. Where the pairs of a key are is noted
-/// beside its newest one, and in the history only when that becomes much, when a pair is large or when the key is deleted.
+/// Adds events to a batch, each with the version that it superseded: a small version inline after the event, a large one in history. A key's version chain is
+/// stored with its current version, and moves to history only when it grows too long, a version is large or the key is deleted.
 /// </summary>
 internal sealed class EventWriter(IStoreBatch batch)
 {
-    // Who looks at many events is to pass over no large ones.
+    // Versions of at least this size go to history, so that event scans do not have to read past them.
     private const int LargePairBytes = 1 << 10;
 
     private readonly ByteWriter _key = new();
     private readonly ByteWriter _value = new();
     private readonly ByteWriter _trail = new();
 
-    /// <summary>What the pair that the last event has put is to have as its <see cref="LatestEntry.Trail"/>.</summary>
+    /// <summary>The <see cref="LatestEntry.Trail"/> for the version that the last event put.</summary>
     public ReadOnlySpan<byte> Trail => _trail.Written;
 
-    /// <param name="revision">Where the change is.</param>
+    /// <param name="revision">The revision of the change.</param>
     /// <param name="sub">Its sub-revision.</param>
     /// <param name="isDelete">Whether the key was deleted.</param>
     /// <param name="key">The key.</param>
-    /// <param name="previousModRevision">Of the pair that was superseded; 0 if there was none.</param>
-    /// <param name="previous">That pair as the <see cref="LatestEntry"/> that it was; nothing if there was none, or if nobody can read it.</param>
+    /// <param name="previousModRevision">The mod revision of the superseded version; 0 if there was none.</param>
+    /// <param name="previous">That version's <see cref="LatestEntry"/>; empty if there was none, or if it can no longer be read.</param>
     public void Put(long revision, int sub, bool isDelete, ReadOnlySpan<byte> key, long previousModRevision, ReadOnlySpan<byte> previous)
     {
         long oldest = 0;
@@ -51,20 +51,20 @@ internal sealed class EventWriter(IStoreBatch batch)
         batch.Put(Family.Events, _key.Written, _value.Written);
     }
 
-    /// <summary>Has the history keep a pair whose event is still to come.</summary>
+    /// <summary>Stores a version in history before the event that supersedes it is written.</summary>
     /// <param name="key">The key.</param>
     /// <param name="end">The revision of the event.</param>
-    /// <param name="previous">The pair as the <see cref="LatestEntry"/> that it was.</param>
+    /// <param name="previous">The version's <see cref="LatestEntry"/>.</param>
     public void PutAhead(ReadOnlySpan<byte> key, long end, ReadOnlySpan<byte> previous) => PutHistory(key, end, sub: 0, Follow(end, previous));
 
-    /// <summary>Takes back what <see cref="PutAhead"/> did.</summary>
+    /// <summary>Undoes <see cref="PutAhead"/>.</summary>
     public void DeleteAhead(ReadOnlySpan<byte> key, long end, ReadOnlySpan<byte> previous)
     {
         Follow(end, previous);
         batch.Delete(Family.History, HistoryKey.Of(key, TrailCodec.Oldest(_trail.Written, end)));
     }
 
-    /// <summary>Makes the trail that begins with a superseded pair; returns the pair.</summary>
+    /// <summary>Builds the version chain that starts with a superseded version, and returns that version.</summary>
     private ReadOnlySpan<byte> Follow(long end, ReadOnlySpan<byte> previous)
     {
         var entry = LatestEntry.Read(previous);
@@ -73,7 +73,7 @@ internal sealed class EventWriter(IStoreBatch batch)
         return entry.Pair;
     }
 
-    /// <summary>Notes the trail in the history; returns the mod revision under which it is there.</summary>
+    /// <summary>Stores the version chain in history, and returns the mod revision in its history key.</summary>
     private long PutHistory(ReadOnlySpan<byte> key, long end, int sub, ReadOnlySpan<byte> pair)
     {
         var oldest = TrailCodec.Oldest(_trail.Written, end);

@@ -1,6 +1,6 @@
 namespace Granary.Storage.Replicas;
 
-/// <summary>One who reads commits from a <see cref="CommitFeed"/> as they come.</summary>
+/// <summary>A subscriber of a <see cref="CommitFeed"/>.</summary>
 public sealed class FeedFollower : IDisposable
 {
     private readonly CommitFeed _feed;
@@ -8,7 +8,7 @@ public sealed class FeedFollower : IDisposable
 
     internal FeedFollower(CommitFeed feed) => _feed = feed;
 
-    /// <summary>The first revision that is still to be read. What is before it may go.</summary>
+    /// <summary>The next revision to read. The feed may drop earlier commits.</summary>
     public long Next
     {
         get => Volatile.Read(ref _next);

@@ -4,10 +4,12 @@ using Granary.Protos;
 
 namespace Granary.Storage.Replicas;
 
-/// <summary>A state of the past in key order: pairs that are still the newest and pairs that were superseded since. No key is in both.</summary>
+/// <summary>
+/// Scans a past revision in key order, by merging the versions found through current entries with those found through history. No key is in both.
+/// </summary>
 internal sealed class HistoricalCursor(LatestCursor latest, SupersededCursor superseded) : IPairCursor
 {
-    // Where each of the two stands; it has to move on when that is Paused.
+    // The state of each cursor; Paused means that it must advance.
     private CursorMove _latest = CursorMove.Paused;
     private CursorMove _superseded = CursorMove.Paused;
     private bool _onLatest;

@@ -1,13 +1,13 @@
 namespace Granary.Storage.Replicas;
 
 /// <summary>
-/// What the history says of some pairs that a key had one after the other, by the mod revision of the oldest of them. The events have the pairs themselves, but
-/// for the newest one if it is large: that is here. So is one that had to leave before its event came (<see cref="DeferredDeletion.Moved"/>).
+/// The history entry for consecutive versions of a key, keyed by the mod revision of the oldest. The versions themselves are stored with the events. Only the
+/// newest is stored here, if it is large or was moved before its event was written (<see cref="DeferredDeletion.Moved"/>).
 /// </summary>
 /// <param name="end">The revision at which the newest of them was superseded.</param>
-/// <param name="sub">The sub-revision of that event; 0 until the event of a pair that has left before it has come.</param>
-/// <param name="trail">Where the pairs are, see <see cref="TrailCodec"/>.</param>
-/// <param name="pair">The newest one as <see cref="PairCodec"/> stores it, or nothing.</param>
+/// <param name="sub">The sub-revision of that event; 0 for a version that was moved early, until its event is written.</param>
+/// <param name="trail">The version chain, see <see cref="TrailCodec"/>.</param>
+/// <param name="pair">The newest version in the encoding of <see cref="PairCodec"/>, or empty.</param>
 internal readonly ref struct HistoryEntry(long end, int sub, ReadOnlySpan<byte> trail, ReadOnlySpan<byte> pair)
 {
     public long End { get; } = end;
@@ -24,7 +24,7 @@ internal readonly ref struct HistoryEntry(long end, int sub, ReadOnlySpan<byte> 
         return new HistoryEntry(reader.Varint(), (int)reader.Varint(), reader.Bytes(reader.Byte()), reader.Rest);
     }
 
-    /// <summary>The revision alone.</summary>
+    /// <summary>Reads only the end revision.</summary>
     public static long ReadEnd(ReadOnlySpan<byte> stored) => new ByteReader(stored).Varint();
 
     public void Write(ByteWriter target)
@@ -35,7 +35,7 @@ internal readonly ref struct HistoryEntry(long end, int sub, ReadOnlySpan<byte> 
         target.Bytes(Pair);
     }
 
-    /// <summary>Writes the newest pair as the <see cref="LatestEntry"/> that it was.</summary>
+    /// <summary>Reconstructs the <see cref="LatestEntry"/> of the newest version.</summary>
     public void WriteLatest(ByteWriter target)
     {
         var reader = new ByteReader(Trail);

@@ -25,7 +25,7 @@ internal static class HistoryKey
         target.Int64BigEndian(long.MaxValue - modRevision);
     }
 
-    /// <summary>The smallest history key of any key at or behind <paramref name="key"/>.</summary>
+    /// <summary>Writes a lower bound for the history keys of <paramref name="key"/> and of all later keys.</summary>
     public static void WriteStart(ByteWriter target, ReadOnlySpan<byte> key)
     {
         while (key.IndexOf((byte)0) is >= 0 and var zero)
@@ -39,7 +39,7 @@ internal static class HistoryKey
         target.Bytes(key);
     }
 
-    /// <summary>Behind every revision of <paramref name="key"/>, before every other key that follows it.</summary>
+    /// <summary>Writes a bound that sorts after every revision of <paramref name="key"/> and before every later key.</summary>
     public static void WriteBehind(ByteWriter target, ReadOnlySpan<byte> key)
     {
         WriteStart(target, key);

@@ -2,13 +2,13 @@ using Google.Protobuf;
 
 namespace Granary.Storage.Replicas;
 
-/// <summary>The keys that came and went lately, so that a count of one revision can be made one of another. Bounded: the oldest are forgotten.</summary>
+/// <summary>Recent key creations and deletions, used to convert a key count from one revision to another. Bounded: the oldest are dropped.</summary>
 /// <param name="revision">The revision before the first change.</param>
 internal sealed class KeyChanges(long revision)
 {
     private const int MaxChanges = 1 << 14;
 
-    // Of their keys.
+    // The limit on the total size of the keys.
     private const long MaxBytes = 4 << 20;
 
     // The newest changes, each at its number modulo the length.
@@ -17,12 +17,12 @@ internal sealed class KeyChanges(long revision)
     private long _next;
     private long _bytes;
 
-    /// <summary>All changes behind this revision are there.</summary>
+    /// <summary>All changes after this revision are retained.</summary>
     public long Since { get; private set; } = revision;
 
-    /// <param name="revision">Not before that of the change before.</param>
+    /// <param name="revision">The revision, which must not be less than that of the previous change.</param>
     /// <param name="key">The key.</param>
-    /// <param name="difference">1 for a key that comes, -1 for one that goes.</param>
+    /// <param name="difference">1 for a created key, -1 for a deleted key.</param>
     public void Add(long revision, ByteString key, int difference)
     {
         if (_next - _first == _ring.Length)
@@ -38,7 +38,7 @@ internal sealed class KeyChanges(long revision)
         }
     }
 
-    /// <summary>The changes behind a revision, the newest first.</summary>
+    /// <summary>The changes after a revision, newest first.</summary>
     public IEnumerable<(ByteString Key, int Difference)> Behind(long revision)
     {
         for (var i = _next - 1; i >= _first; i--)
@@ -53,7 +53,7 @@ internal sealed class KeyChanges(long revision)
         }
     }
 
-    /// <summary>Forgets all up to a revision, which is not before that of the last change.</summary>
+    /// <summary>Drops all changes up to a revision, which must not be less than that of the last change.</summary>
     public void Forget(long revision)
     {
         Array.Clear(_ring);

@@ -5,15 +5,15 @@ using Granary.Mvcc.Keys;
 namespace Granary.Storage.Replicas;
 
 /// <summary>
-/// How many keys the parts of the keyspace have, as far as somebody has counted them: a range of very many keys is answered with their number
-/// without a look at each. What was counted once is kept right as keys come and go. Bounded; what it forgets is counted again.
+/// Caches the key counts of the parts of the keyspace that requests have counted, so that a large range can be counted without a scan. The counts
+/// are updated as keys are created and deleted. The cache is bounded; evicted parts are counted again.
 /// </summary>
-/// <param name="revision">The revision of the state that it begins with.</param>
+/// <param name="revision">The revision of the initial state.</param>
 internal sealed class KeyCounts(long revision)
 {
     private const int Unknown = -1;
 
-    // A part that has grown to this is to be counted anew, into smaller ones.
+    // A part that grows beyond this size is counted again, and split into smaller parts.
     private const int MaxKeysOfPart = RangeCount.KeysPerPart * 4;
 
     private const int MaxParts = 1 << 18;
@@ -28,7 +28,7 @@ internal sealed class KeyCounts(long revision)
     private ByteString[] _starts = Beginning;
     private int[] _counts = [Unknown];
 
-    /// <summary>Takes in what commits have changed. To be called before they are visible, in their order.</summary>
+    /// <summary>Updates the counts. Call it in commit order, before the commits are visible.</summary>
     public void Add(IReadOnlyList<AppliedCommit> commits)
     {
         lock (_gate)
@@ -48,7 +48,7 @@ internal sealed class KeyCounts(long revision)
         }
     }
 
-    /// <summary>How many keys there are at a revision that was published, as far as that is known.</summary>
+    /// <summary>The cached number of keys at a published revision, and the ranges that remain to be counted.</summary>
     public KeyCount Count(KeyRange keys, long revision)
     {
         var end = keys.ExclusiveEnd();
@@ -89,7 +89,7 @@ internal sealed class KeyCounts(long revision)
         }
     }
 
-    /// <summary>Remembers what was counted at a revision that was published, unless it is known already, or the revision too old.</summary>
+    /// <summary>Caches counts taken at a published revision, unless some are already known or the revision is too old.</summary>
     public void Remember(KeyRange keys, long revision, IReadOnlyList<CountedPart> parts)
     {
         var end = keys.ExclusiveEnd();
@@ -157,7 +157,9 @@ internal sealed class KeyCounts(long revision)
         _counts = [Unknown];
     }
 
-    /// <summary>Adds what a range and a part share. Parts whose number is unknown are joined, as what is counted there will be remembered.</summary>
+    /// <summary>
+    /// Adds the intersection of a range and a part. Adjacent parts with unknown counts are merged, because their counts will be cached.
+    /// </summary>
     private void AddUncounted(List<KeyRange> uncounted, int part, KeyRange keys)
     {
         var start = KeyRange.Compare(_starts[part], keys.Start) > 0 ? _starts[part] : keys.Start;
@@ -173,7 +175,7 @@ internal sealed class KeyCounts(long revision)
         }
     }
 
-    /// <summary>Whether a part begins at a key; the one behind the last begins where there are no keys.</summary>
+    /// <summary>Whether a part starts at a key. The part after the last one starts at null, the end of the keyspace.</summary>
     private bool BeginsAt(int part, ByteString? key) => part == _starts.Length ? key is null : _starts[part].Equals(key);
 
     private int LastPartBefore(ByteString? end)

@@ -3,7 +3,7 @@ using Granary.Mvcc.Evaluation;
 
 namespace Granary.Storage.Replicas;
 
-/// <summary>A pair as etcd stores it, the KeyValue message, written and read in place: a message object for each of millions would be dear.</summary>
+/// <summary>etcd's KeyValue message, read and written in place. Allocating a message object for each of millions of keys would be expensive.</summary>
 internal readonly ref struct KeyValueWire
 {
     private const byte KeyTag = 0x0a;
@@ -39,11 +39,11 @@ internal readonly ref struct KeyValueWire
         Lease = pair.Lease,
     };
 
-    /// <summary>A pair as <see cref="PairCodec"/> stores it.</summary>
+    /// <summary>Decodes a key-value from the encoding of <see cref="PairCodec"/>.</summary>
     public static KeyValueWire FromStored(ReadOnlySpan<byte> key, ReadOnlySpan<byte> stored, bool withValue = true) =>
         FromStored(key, stored, out _, withValue);
 
-    /// <summary>As well the sub-revision at which it was put.</summary>
+    /// <summary>Decodes a stored key-value, and also returns the sub-revision of its put.</summary>
     public static KeyValueWire FromStored(ReadOnlySpan<byte> key, ReadOnlySpan<byte> stored, out int sub, bool withValue = true)
     {
         var reader = new ByteReader(stored);
@@ -74,7 +74,7 @@ internal readonly ref struct KeyValueWire
         WriteNumber(target, LeaseTag, Lease);
     }
 
-    /// <summary>Writes the pair as one of a range's answer; returns the bytes that it took.</summary>
+    /// <summary>Writes the key-value as an element of a range response, and returns the number of bytes written.</summary>
     public int WriteTo(IBufferWriter<byte> target)
     {
         var size = Size();
@@ -85,7 +85,7 @@ internal readonly ref struct KeyValueWire
         return head + size;
     }
 
-    /// <exception cref="InvalidDataException">The bytes are no such message.</exception>
+    /// <exception cref="InvalidDataException">The bytes are not a valid KeyValue message.</exception>
     public static KeyValueWire Read(ReadOnlySpan<byte> bytes)
     {
         ReadOnlySpan<byte> key = default;

@@ -7,16 +7,16 @@ using Granary.Storage.Stores;
 
 namespace Granary.Storage.Replicas;
 
-/// <summary>The pairs that keys had at one revision, of those keys that are there now: the newest pair, or one that the trail beside it leads to.</summary>
+/// <summary>Scans the keys that exist now for their versions at one revision: the current version, or one in its version chain.</summary>
 /// <param name="snapshot">The state of the store.</param>
 /// <param name="keys">The keys.</param>
-/// <param name="revision">The revision; the largest number for that of the state.</param>
-/// <param name="deferred">The deletions that the store has not done with.</param>
+/// <param name="revision">The revision; long.MaxValue for the current revision of the snapshot.</param>
+/// <param name="deferred">The unfinished bulk deletions.</param>
 internal sealed class LatestCursor(IStoreSnapshot snapshot, KeyRange keys, long revision, IReadOnlyList<DeferredDeletion> deferred) : IPairCursor
 {
     private readonly IStoreCursor _cursor = snapshot.Scan(Family.Latest, keys.Start.Span, keys.ExclusiveEnd()?.ToByteArray());
 
-    // The pair that it is on, if the key has another one now; as it is stored, once somebody has asked for it.
+    // The version at the cursor, if it has been superseded. Its stored bytes are loaded on first use.
     private readonly ByteWriter? _pair = revision == long.MaxValue ? null : new();
     private PastPair? _past;
 

@@ -1,8 +1,8 @@
 namespace Granary.Storage.Replicas;
 
-/// <summary>What the store has of a key that is there: its pair, and where those before it are, as far as the history does not say so.</summary>
-/// <param name="trail">A <see cref="TrailCodec"/> that begins with the pair before this one; nothing if there is none.</param>
-/// <param name="pair">The pair as <see cref="PairCodec"/> stores it.</param>
+/// <summary>The stored entry of an existing key: its current version, and the part of its version chain that is not in history.</summary>
+/// <param name="trail">A <see cref="TrailCodec"/> chain that starts with the previous version; empty if there is none.</param>
+/// <param name="pair">The current version in the encoding of <see cref="PairCodec"/>.</param>
 internal readonly ref struct LatestEntry(ReadOnlySpan<byte> trail, ReadOnlySpan<byte> pair)
 {
     public ReadOnlySpan<byte> Trail { get; } = trail;
@@ -15,10 +15,10 @@ internal readonly ref struct LatestEntry(ReadOnlySpan<byte> trail, ReadOnlySpan<
         return new LatestEntry(reader.Bytes(reader.Byte()), reader.Rest);
     }
 
-    /// <summary>The pair alone.</summary>
+    /// <summary>Reads only the current version.</summary>
     public static ReadOnlySpan<byte> PairOf(ReadOnlySpan<byte> stored) => Read(stored).Pair;
 
-    /// <summary>Writes what comes before the pair.</summary>
+    /// <summary>Writes the length-prefixed version chain, which precedes the version.</summary>
     public static void WriteTrail(ByteWriter target, ReadOnlySpan<byte> trail)
     {
         target.Byte((byte)trail.Length);

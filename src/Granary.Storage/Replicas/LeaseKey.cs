@@ -7,7 +7,9 @@ internal static class LeaseKey
 {
     public const int Length = 8;
 
-    /// <summary>The value of what was attached to a lease that was not there; else it is empty.</summary>
+    /// <summary>
+    /// The value that marks a key attached to a lease that did not exist. Other attachments have an empty value.
+    /// </summary>
     public static ReadOnlySpan<byte> WithoutLease => [1];
 
     public static void Write(ByteWriter target, long lease, ReadOnlySpan<byte> attached = default)
@@ -16,7 +18,7 @@ internal static class LeaseKey
         target.Bytes(attached);
     }
 
-    /// <summary>What comes before all that are attached to a lease.</summary>
+    /// <summary>The key that sorts before all attachments of a lease.</summary>
     public static byte[] Of(long lease)
     {
         var key = new byte[Length];
@@ -26,7 +28,7 @@ internal static class LeaseKey
 
     public static void Write(Span<byte> target, long lease) => BinaryPrimitives.WriteInt64BigEndian(target, lease);
 
-    /// <summary>The first key behind all that are attached to a lease; null when there can be none.</summary>
+    /// <summary>The first key after all attachments of a lease; null if there can be none.</summary>
     public static byte[]? Behind(long lease)
     {
         // Ids are ordered as bytes, so -1 is the last one.

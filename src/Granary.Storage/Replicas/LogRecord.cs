@@ -6,7 +6,7 @@ using Granary.Protos;
 
 namespace Granary.Storage.Replicas;
 
-/// <summary>One record of the commit log: what every replica does at its index.</summary>
+/// <summary>A record of the commit log, which every replica applies at the same log index.</summary>
 public abstract record LogRecord
 {
     private protected enum Kind : byte
@@ -19,7 +19,7 @@ public abstract record LogRecord
         Auth = 6,
     }
 
-    /// <exception cref="InvalidDataException">The bytes are no record.</exception>
+    /// <exception cref="InvalidDataException">The bytes are not a valid record.</exception>
     public static LogRecord Decode(ReadOnlySpan<byte> bytes)
     {
         var reader = new ByteReader(bytes);
@@ -47,7 +47,7 @@ public abstract record LogRecord
     }
 }
 
-/// <summary>A leader begins its term, under an id that no other ever has. The first one of all also founds the cluster: its ids and its range map.</summary>
+/// <summary>Starts a leader's term, with a unique leader ID. The first such record also founds the cluster: it sets the IDs and the range map.</summary>
 public sealed record TermRecord(long Term, ulong LeaderId, ulong ClusterId, ulong MemberId, RangeMap Ranges) : LogRecord
 {
     public override void Encode(ByteWriter target)
@@ -64,7 +64,7 @@ public sealed record TermRecord(long Term, ulong LeaderId, ulong ClusterId, ulon
         new(reader.Varint(), (ulong)reader.Varint(), (ulong)reader.Varint(), (ulong)reader.Varint(), RangeMapCodec.Read(ref reader));
 }
 
-/// <summary>The commits of one batch, each at a revision of its own, one behind the other, and the leases that come and go with it.</summary>
+/// <summary>The commits of one batch, at consecutive revisions, and the leases that the batch grants and revokes.</summary>
 public sealed record CommitsRecord(
     long FirstRevision, IReadOnlyList<IReadOnlyList<Effect>> Commits, IReadOnlyList<LeaseChange> LeaseChanges) : LogRecord
 {
@@ -167,7 +167,7 @@ public sealed record CommitsRecord(
     }
 }
 
-/// <summary>From here on nothing below <paramref name="Revision"/> can be read.</summary>
+/// <summary>A compaction: revisions below <paramref name="Revision"/> can no longer be read.</summary>
 public sealed record CompactionRecord(long Revision) : LogRecord
 {
     public override void Encode(ByteWriter target)
@@ -177,7 +177,7 @@ public sealed record CompactionRecord(long Revision) : LogRecord
     }
 }
 
-/// <summary>An alarm of a member goes up or down.</summary>
+/// <summary>Raises or disarms an alarm of a member.</summary>
 public sealed record AlarmRecord(ulong MemberId, AlarmType Type, bool IsUp) : LogRecord
 {
     public override void Encode(ByteWriter target)
@@ -190,7 +190,7 @@ public sealed record AlarmRecord(ulong MemberId, AlarmType Type, bool IsUp) : Lo
 
     internal static AlarmRecord Decode(ref ByteReader reader) => new((ulong)reader.Varint(), (AlarmType)reader.Varint(), reader.Byte() != 0);
 
-    /// <summary>The alarms that are up after it.</summary>
+    /// <summary>Returns the alarms that are active after this record.</summary>
     public IReadOnlyList<AlarmMember> ApplyTo(IReadOnlyList<AlarmMember> alarms) =>
         alarms.Contains(Alarm) == IsUp ? alarms
         : IsUp ? [.. alarms, Alarm]
@@ -199,7 +199,7 @@ public sealed record AlarmRecord(ulong MemberId, AlarmType Type, bool IsUp) : Lo
     private AlarmMember Alarm => new() { MemberID = MemberId, Alarm = Type };
 }
 
-/// <summary>This member tells by which URLs other members reach it.</summary>
+/// <summary>Sets this member's peer URLs.</summary>
 public sealed record PeerUrlsRecord(IReadOnlyList<string> Urls) : LogRecord
 {
     public override void Encode(ByteWriter target)

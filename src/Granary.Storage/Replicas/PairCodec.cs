@@ -4,7 +4,8 @@ using Granary.Protos;
 namespace Granary.Storage.Replicas;
 
 /// <summary>
-/// How a pair is stored: create revision, mod revision, version, lease and the sub-revision of its put as varints, then the value. The key is elsewhere.
+/// The stored encoding of a key-value: create revision, mod revision, version, lease and the sub-revision of its put as varints, then the value. The key
+/// is stored separately.
 /// </summary>
 internal static class PairCodec
 {
@@ -38,7 +39,7 @@ internal static class PairCodec
         return pair;
     }
 
-    /// <summary>Where the pair was put.</summary>
+    /// <summary>Reads the revision and sub-revision of the put.</summary>
     public static (long ModRevision, int Sub) ReadPlace(ReadOnlySpan<byte> stored)
     {
         var reader = new ByteReader(stored);

@@ -4,12 +4,12 @@ using Granary.Storage.Stores;
 
 namespace Granary.Storage.Replicas;
 
-/// <summary>Finds the superseded pairs of single keys in one state of a store.</summary>
+/// <summary>Looks up the superseded versions of single keys in a store snapshot.</summary>
 internal static class PastPairs
 {
     /// <summary>
-    /// The newest of a key's superseded pairs that was put at a revision or before it; null if there is none. It may have been superseded before that revision too, and
-    /// then be compacted.
+    /// The newest superseded version of a key that was put at or before a revision; null if there is none. It may also have been superseded before that
+    /// revision, and may then be compacted.
     /// </summary>
     public static PastPair? Find(IStoreSnapshot snapshot, ByteString key, long revision)
     {
@@ -22,24 +22,24 @@ internal static class PastPairs
         return history.MoveNext() ? Find(HistoryEntry.Read(history.Value), revision) : null;
     }
 
-    /// <summary>As <see cref="Find(IStoreSnapshot, ByteString, long)"/>, among the pairs of one entry.</summary>
+    /// <summary>Like <see cref="Find(IStoreSnapshot, ByteString, long)"/>, within one history entry.</summary>
     public static PastPair? Find(in HistoryEntry entry, long revision) => TrailCodec.Find(entry.Trail, (entry.End, entry.Sub), revision);
 
-    /// <summary>The superseded pair that a key had at a revision, or null.</summary>
-    /// <exception cref="InvalidDataException">The store names it, and does not have it.</exception>
+    /// <summary>The superseded version that a key had at a revision, or null.</summary>
+    /// <exception cref="InvalidDataException">A version chain refers to the version, but it is missing.</exception>
     public static KeyValue? ReadAt(IStoreSnapshot snapshot, ByteString key, long revision) =>
         Read(snapshot, key, revision, static (pair, revision) => pair.End > revision);
 
-    /// <summary>The superseded pair that was put at a revision, or null.</summary>
-    /// <exception cref="InvalidDataException">The store names it, and does not have it.</exception>
+    /// <summary>The superseded version that was put at a revision, or null.</summary>
+    /// <exception cref="InvalidDataException">A version chain refers to the version, but it is missing.</exception>
     public static KeyValue? ReadPutAt(IStoreSnapshot snapshot, ByteString key, long revision) =>
         Read(snapshot, key, revision, static (pair, revision) => pair.ModRevision == revision);
 
-    /// <summary>Writes a pair to <paramref name="target"/>, as it is stored.</summary>
+    /// <summary>Copies the stored bytes of a version to <paramref name="target"/>.</summary>
     /// <param name="snapshot">The state of the store.</param>
-    /// <param name="pair">Where it is.</param>
-    /// <param name="inHistory">What the history has itself, if it is there that the pair was found.</param>
-    /// <param name="target">Where it goes.</param>
+    /// <param name="pair">The location of the version.</param>
+    /// <param name="inHistory">The version stored in the history entry, if the location came from one.</param>
+    /// <param name="target">The destination.</param>
     /// <exception cref="InvalidDataException">The store does not have it.</exception>
     public static void Copy(IStoreSnapshot snapshot, in PastPair pair, ReadOnlySpan<byte> inHistory, ByteWriter target)
     {
@@ -62,7 +62,7 @@ internal static class PastPairs
         }
     }
 
-    /// <summary>A cursor whose next entry is the one that has a pair of a key, if the history has it.</summary>
+    /// <summary>Returns a cursor whose next entry covers the given version of a key, if history has it.</summary>
     public static IStoreCursor Entry(IStoreSnapshot snapshot, ByteString key, long modRevision)
     {
         var end = new ByteWriter();
@@ -96,7 +96,7 @@ internal static class PastPairs
         return PairCodec.Read(stored.Written, key);
     }
 
-    /// <summary>As <see cref="Find(IStoreSnapshot, ByteString, long)"/>, as far as the trail beside the newest pair goes back.</summary>
+    /// <summary>Like <see cref="Find(IStoreSnapshot, ByteString, long)"/>, within the version chain of the current version.</summary>
     private static PastPair? FindInLatest(IStoreSnapshot snapshot, ByteString key, long revision) =>
         (PastPair?)snapshot.Read(Family.Latest, key.Span, revision, static (stored, revision) =>
         {

@@ -5,19 +5,19 @@ using Granary.Storage.Stores;
 namespace Granary.Storage.Replicas;
 
 /// <summary>
-/// Removes what a compaction has made unreadable: walks the events up to the compacted revision in small steps beside the traffic
-/// and deletes them with the pairs that they superseded. Where it is, it remembers in the store itself, in the batch that does the step.
+/// Removes the data that a compaction has made unreadable. It walks the events up to the compacted revision in small steps, concurrently with requests,
+/// and deletes them with the versions that they superseded. Progress is persisted in the store, in the same batch as the step.
 /// </summary>
 /// <param name="replica">The replica to compact.</param>
-/// <param name="eventsPerStep">How many events one step looks at.</param>
+/// <param name="eventsPerStep">The number of events that one step processes.</param>
 public sealed class PhysicalCompaction(Replica replica, int eventsPerStep)
 {
     private readonly ByteWriter _key = new();
 
-    // When the compaction at work began.
+    // The start time of the compaction in progress.
     private long _start;
 
-    // The first event that the next step looks at.
+    // The first event of the next step.
     private EventPlace _position;
 
     private static ReadOnlySpan<byte> DoneKey => "compacted"u8;
@@ -27,7 +27,7 @@ public sealed class PhysicalCompaction(Replica replica, int eventsPerStep)
 
     public bool IsDone => DoneRevision >= replica.State.CompactedRevision;
 
-    /// <summary>Removes a little more; true once nothing is left to do.</summary>
+    /// <summary>Performs one step; true once nothing is left to do.</summary>
     /// <param name="target">Where to end, if that is before the compacted revision.</param>
     /// <exception cref="StoreFullException">The disk is full. Nothing was removed; the same step can be tried again.</exception>
     public bool Step(long target = long.MaxValue)
@@ -39,7 +39,7 @@ public sealed class PhysicalCompaction(Replica replica, int eventsPerStep)
             return true;
         }
 
-        // What the store has not done with can't be removed from it; what is before can, which may be what that waits for on a full disk.
+        // An unfinished bulk deletion cannot be compacted, but earlier revisions can. On a full disk, the deletion may be waiting for that space.
         if (view.State.Deferred.Count > 0 && view.State.Deferred[0].Revision <= target)
         {
             target = view.State.Deferred[0].Revision - 1;
@@ -72,7 +72,7 @@ public sealed class PhysicalCompaction(Replica replica, int eventsPerStep)
 
             if (@event.Revision == target && @event.HasPrevious)
             {
-                // It stays, but nobody can read what it superseded.
+                // The event stays, but the version that it superseded is no longer readable.
                 events.Put(@event.Revision, @event.Sub, @event.IsDelete, @event.ChangedKey.Span, @event.PreviousModRevision, []);
             }
 
@@ -107,8 +107,8 @@ public sealed class PhysicalCompaction(Replica replica, int eventsPerStep)
         return done && IsDone;
     }
 
-    /// <summary>Gives the freed space back to the file system.</summary>
-    /// <exception cref="IOException">Not all of it could be given back; the data is as it was.</exception>
+    /// <summary>Returns the freed space to the file system.</summary>
+    /// <exception cref="IOException">Not all of the space could be reclaimed; the data is unchanged.</exception>
     public void Reclaim() => replica.Reclaim(Family.Events, Family.History);
 
     private static long ReadDone(Replica replica)

@@ -6,55 +6,58 @@ using Granary.Storage.Stores;
 
 namespace Granary.Storage.Replicas;
 
-// Bulk deletions: visible from their commit on, and taken out of the store bit by bit.
+// Bulk deletions are visible as soon as they commit, and their keys are removed from the store incrementally.
 public sealed partial class Replica
 {
-    // So many bulk deletions at once: each makes every look at a pair a little longer. Before one more the first of them is finished, as far as the disk has room for that.
+    // The limit on unfinished bulk deletions, each of which slows every read a little. Before another is applied, the oldest is finished, if disk space allows.
     private const int MaxDeferred = 16;
 
-    // Of a deferred deletion: so much goes into one batch.
+    // The limits for one step of a bulk deletion, which is written as one batch.
     private const int DeferredChangesPerStep = 512;
     private const int DeferredBytesPerStep = 1 << 20;
 
-    // While more keys than this were written again before their turn, and wait for it in memory, so many steps are taken between two groups instead of one.
+    // Keys that are written again before their turn are tracked in memory. While a deletion has more than MaxMoved of them, StepsToCatchUp steps run between
+    // two groups instead of one.
     private const int MaxMoved = 1 << 16;
     private const int StepsToCatchUp = 8;
 
     /// <summary>
-    /// Asked whether nobody is owed what a compaction up to a revision has made unreadable: then a bulk deletion leaves no history. With nobody to ask
-    /// it does.
+    /// Returns whether no reader still pins the history that a compaction up to a revision has made unreadable. If so, a bulk deletion writes no history. If
+    /// the callback is null, history is written.
     /// </summary>
     public Func<long, bool>? MayRemove { get; set; }
 
-    /// <summary>Asked whether the disk has room for the history that a bulk deletion leaves, as much as its pairs have. With nobody to ask it has.</summary>
+    /// <summary>
+    /// Returns whether there is disk space for a bulk deletion's history, which is as large as its key-values. If the callback is null, space is assumed.
+    /// </summary>
     public Func<bool>? HasRoomForHistory { get; set; }
 
-    /// <summary>Whether there is a bulk deletion that the store has not done with.</summary>
+    /// <summary>Whether there is an unfinished bulk deletion.</summary>
     public bool HasDeferred => _state.Deferred.Count > 0;
 
-    /// <summary>Whether there is one, and room for what it leaves: <see cref="ApplyDeferred"/> can go on with it.</summary>
+    /// <summary>Whether there is an unfinished bulk deletion and disk space for its history, so that <see cref="ApplyDeferred"/> can continue it.</summary>
     public bool CanApplyDeferred => HasDeferred && (!LeavesHistory(_state.Deferred[0]) || HasRoomForHistory?.Invoke() != false);
 
-    /// <summary>How many times <see cref="ApplyDeferred"/> is due between two groups of commits, so that these do not get ahead of it without end.</summary>
+    /// <summary>How many times to call <see cref="ApplyDeferred"/> between two groups of commits, so that commits cannot outpace it indefinitely.</summary>
     public int DeferredSteps => _state.Deferred.Any(static deletion => deletion.Moved.Count > MaxMoved) ? StepsToCatchUp : 1;
 
-    /// <summary>Whether there is one that waits for room on the disk: there will be no state without any before there is some, or all is compacted.</summary>
+    /// <summary>Whether a bulk deletion is waiting for disk space. It cannot finish until space is available or its history is compacted.</summary>
     public bool IsDeferredHeldUp => State.Deferred.Count > 0 && HasRoomForHistory?.Invoke() == false;
 
-    // Those who wait for a state in which nothing is deferred.
+    // The callers that wait for a state with no unfinished bulk deletion.
     private readonly List<TaskCompletionSource<ReplicaView>> _settling = [];
 
-    // Who waits to decide another bulk deletion.
+    // Completes when another bulk deletion may be evaluated.
     private TaskCompletionSource? _room;
 
-    // Why nothing leaves the store any more, if that is so.
+    // The reason why bulk deletions have stopped progressing, if they have.
     private Exception? _stopped;
 
     /// <summary>
-    /// Holds a state in which no bulk deletion is on its way out of the store, for those who read its families themselves. Waits for those
-    /// that are; one that comes after them waits for this, as far as the disk has room.
+    /// Returns a view with no unfinished bulk deletion, for callers that read the families directly. It waits for the deletions in progress. A later deletion
+    /// waits for this call, if disk space allows.
     /// </summary>
-    /// <exception cref="Exception">What <see cref="StopDeferred"/> was given: some are on their way and will stay so.</exception>
+    /// <exception cref="Exception">The exception passed to <see cref="StopDeferred"/>: the unfinished deletions will never finish.</exception>
     public async ValueTask<ReplicaView> SettledView(CancellationToken cancellationToken)
     {
         var waiter = new TaskCompletionSource<ReplicaView>(TaskCreationOptions.RunContinuationsAsynchronously);
@@ -92,8 +95,8 @@ public sealed partial class Replica
     }
 
     /// <summary>
-    /// Waits until another bulk deletion can be applied at once, without others having to leave the store first. A deletion that does not
-    /// wait is applied all the same, but all that is committed with it waits for those others.
+    /// Waits until another bulk deletion can be applied without finishing earlier ones first. A deletion that skips this wait is still applied, but everything
+    /// that is committed with it then waits for the earlier ones.
     /// </summary>
     public Task WaitForRoom()
     {
@@ -108,7 +111,7 @@ public sealed partial class Replica
         }
     }
 
-    /// <summary>Nothing is applied any more, so what is on its way out of the store stays there: nobody is to wait for it.</summary>
+    /// <summary>Fails or releases all waiters when the replica stops applying records, because unfinished deletions will then never finish.</summary>
     public void StopDeferred(Exception reason)
     {
         lock (_publishing)
@@ -125,10 +128,10 @@ public sealed partial class Replica
     }
 
     /// <summary>
-    /// Takes a little more of a bulk deletion, which is visible since its commit, out of the store. Changes nothing that can be seen;
-    /// goes into the store by <see cref="Publish"/>, before which nothing else is applied.
+    /// Removes the next keys of a bulk deletion from the store. The deletion has been visible since its commit, so readers see no change. <see cref="Publish"/>
+    /// writes the step, and must be called before anything else is applied.
     /// </summary>
-    /// <param name="maxChanges">How many keys at most, one at least; less when their values are large.</param>
+    /// <param name="maxChanges">The maximum number of keys, at least 1. Fewer are removed if their values are large.</param>
     public void ApplyDeferred(int maxChanges = DeferredChangesPerStep)
     {
         ArgumentOutOfRangeException.ThrowIfLessThan(maxChanges, 1);
@@ -176,7 +179,9 @@ public sealed partial class Replica
         _isTorn = false;
     }
 
-    /// <summary>Makes room before a bulk deletion, as far as the disk lets it: for it, or for those who wait for a state without one.</summary>
+    /// <summary>
+    /// Before a new bulk deletion, finishes earlier ones as disk space allows: to stay within the limit, or for callers that wait for a state with none.
+    /// </summary>
     private void FinishDeferred()
     {
         int room;
@@ -205,7 +210,7 @@ public sealed partial class Replica
         deletion.Store(_batch, _value);
         _state = _state with { Deferred = [.. _state.Deferred, deletion] };
 
-        // What the very commit has put before can't be told by its revision from what it puts behind.
+        // The revision cannot distinguish this commit's puts before the deletion from those after it, so move the earlier ones now.
         foreach (var (key, put) in _pending.ToArray())
         {
             if (put.Pair is { } pair && pair.ModRevision == revision && bulk.Covers(key, pair.Lease))
@@ -215,7 +220,7 @@ public sealed partial class Replica
         }
     }
 
-    /// <summary>Takes a pair that a bulk deletion has deleted out of the store before its turn; its event stays behind.</summary>
+    /// <summary>Moves a version that a bulk deletion covers to history before its turn. Its delete event is written later.</summary>
     private void MoveAhead(int at, KeyValue pair)
     {
         var deletion = _state.Deferred[at];
@@ -232,7 +237,10 @@ public sealed partial class Replica
     private bool LeavesHistory(DeferredDeletion deletion) =>
         deletion.Revision > _state.CompactedRevision || MayRemove?.Invoke(deletion.Revision) is not true;
 
-    /// <summary>Stores the event of a key's deletion, and takes the pair out of where it is: to the past, if it leaves history. Returns the bytes of both.</summary>
+    /// <summary>
+    /// Stores a key's delete event and removes its version, which is kept as a past version if the deletion writes history. Returns the size of the key and the
+    /// version.
+    /// </summary>
     private int TakeOut(DeferredCursor deleted, ReplicaView view, long revision, int sub, bool leavesHistory)
     {
         _superseded.Clear();
@@ -261,7 +269,8 @@ public sealed partial class Replica
         _deletes++;
     }
 
-    // Where so many are deferred there is no room for another: whoever waits for a state without any is not to wait for those that come later.
+    // The number of unfinished deletions at which a new one must wait. It is 1 while a caller waits for a state with none, so that later deletions cannot
+    // starve that caller.
     private int Room => _settling.Count > 0 ? 1 : MaxDeferred;
 
     private bool HasRoom => State.Deferred.Count < Room;

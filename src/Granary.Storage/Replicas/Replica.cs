@@ -10,8 +10,8 @@ using Granary.Storage.Stores;
 namespace Granary.Storage.Replicas;
 
 /// <summary>
-/// Owns one silo's materialised state: all records of the log up to its applied index, in order, each once, nothing else.
-/// It decides nothing. One thread applies; any number read.
+/// Owns a member's materialized state: exactly the log records up to its applied index, each applied once and in order. It does not evaluate requests. One
+/// thread applies; any number read.
 /// </summary>
 public sealed partial class Replica : IDisposable
 {
@@ -21,13 +21,13 @@ public sealed partial class Replica : IDisposable
     private readonly ByteWriter _value = new();
     private readonly EventWriter _events;
 
-    // What the store has of the key whose pair is being superseded, see LatestEntry.
+    // The stored entry of the key whose version is being superseded, see LatestEntry.
     private readonly ByteWriter _superseded = new();
 
-    // What this batch of records has made of the keys it touched: the store does not show it before the batch is written.
+    // The new state of the keys that this batch of records changed. The store does not show it until the batch is written.
     private readonly Dictionary<ByteString, Put> _pending = new(KeyComparer.Instance);
 
-    // The trails of those pairs.
+    // The version chains of those keys.
     private readonly ByteWriter _trails = new();
 
     // The commits of this batch of records, for the feed.
@@ -42,20 +42,20 @@ public sealed partial class Replica : IDisposable
     private ReplicaState _state;
     private bool _rangesChanged;
 
-    // What was applied since the last time that it was counted.
+    // Counts that have not been reported to the metrics yet.
     private long _puts;
     private long _putBytes;
     private long _deletes;
     private bool _membersChanged;
 
-    // A record was applied in part, and then something failed: what the batch has must not be written.
+    // Set if a failure left a record partially applied. The batch must then not be written.
     private bool _isTorn;
     private int _openViews;
     private volatile ReplicaView _current;
     private volatile bool _isDisposed;
 
-    /// <param name="store">Where the state is.</param>
-    /// <param name="feedBytes">How much of the newest commits stays in memory for those who follow.</param>
+    /// <param name="store">The store that holds the state.</param>
+    /// <param name="feedBytes">The maximum size of the recent commits that are kept in memory for subscribers.</param>
     /// <param name="meters">The source of the replica's meter; null to publish no metrics.</param>
     public Replica(IStore store, int feedBytes = 8 << 20, IMeterFactory? meters = null)
     {
@@ -75,18 +75,18 @@ public sealed partial class Replica : IDisposable
     }
 
     /// <summary>
-    /// Asked when the store finds the disk full: waits a while, and says whether to try again. If not, or if there is nobody to ask, the
-    /// failure is the caller's.
+    /// Called when a write finds the disk full. It waits for a while and returns whether to retry. If it returns false or is null, the exception is thrown to
+    /// the caller.
     /// </summary>
     public Func<StoreFullException, bool>? WhenFull { get; set; }
 
-    /// <summary>The newest commits, each there once it is visible.</summary>
+    /// <summary>The most recent commits. Each is added after it has become visible.</summary>
     public CommitFeed Feed { get; }
 
     /// <summary>The state after the last applied record.</summary>
     public ReplicaState State => _current.State;
 
-    /// <summary>States that are held at this moment; 1 when nobody reads.</summary>
+    /// <summary>The number of open views; 1 when there are no readers.</summary>
     public int OpenViewCount => Volatile.Read(ref _openViews);
 
     /// <summary>Whether records were applied since the last <see cref="Publish"/>, all of them whole.</summary>
@@ -111,8 +111,8 @@ public sealed partial class Replica : IDisposable
         }
     }
 
-    /// <summary>Applies the next record. It is seen by nobody before <see cref="Publish"/>.</summary>
-    /// <exception cref="InvalidOperationException">The record does not follow on from the state: the replica must not go on.</exception>
+    /// <summary>Applies the next record. Its changes are not visible until <see cref="Publish"/>.</summary>
+    /// <exception cref="InvalidOperationException">The record does not follow from the state; the replica must stop.</exception>
     public void Apply(long index, LogRecord record)
     {
         ThrowIfTorn();
@@ -157,7 +157,7 @@ public sealed partial class Replica : IDisposable
         _isTorn = false;
     }
 
-    /// <summary>Makes all that was applied visible, in one step, and tells those who follow.</summary>
+    /// <summary>Makes all applied records visible atomically, and notifies the feed's subscribers.</summary>
     /// <param name="span">The span of the commit, if a request in it is sampled.</param>
     /// <exception cref="InvalidOperationException">A record was applied in part only.</exception>
     public void Publish(ActivityContext span = default)
@@ -193,7 +193,7 @@ public sealed partial class Replica : IDisposable
         }
     }
 
-    /// <summary>Shows the same state from a new snapshot, so that the current one does not keep what was removed beneath it.</summary>
+    /// <summary>Publishes the same state from a new snapshot, so that the old snapshot no longer pins removed data.</summary>
     public void Refresh()
     {
         lock (_publishing)
@@ -203,14 +203,14 @@ public sealed partial class Replica : IDisposable
         }
     }
 
-    /// <summary>Gives back the space of what was deleted in some families, beside the traffic. Takes its time.</summary>
+    /// <summary>Reclaims the disk space of deleted entries in some families, concurrently with requests. Slow.</summary>
     public void Reclaim(params ReadOnlySpan<Family> families)
     {
         Metrics.RunningReclaims.Add(1);
         var start = Stopwatch.GetTimestamp();
         try
         {
-            // What the current state still holds would not be given back.
+            // Data that the current view still pins would not be reclaimed.
             _store.CatchUp();
             Refresh();
             foreach (var family in families)
@@ -225,7 +225,7 @@ public sealed partial class Replica : IDisposable
         }
     }
 
-    /// <summary>Puts the state on stable storage; returns the applied index that is safe there at least.</summary>
+    /// <summary>Flushes the state to stable storage, and returns an applied index that is guaranteed to be durable.</summary>
     /// <exception cref="StoreFullException">The disk is full.</exception>
     public long Flush()
     {
@@ -369,7 +369,7 @@ public sealed partial class Replica : IDisposable
         _state = _state with { Revision = revision };
     }
 
-    /// <summary>Applies one change; returns the pair that it superseded, or null.</summary>
+    /// <summary>Applies one change, and returns the version that it superseded, or null.</summary>
     private KeyValue? Apply(in Effect effect, long revision, int sub)
     {
         var key = effect.Pair.Key;
@@ -433,7 +433,7 @@ public sealed partial class Replica : IDisposable
         }
     }
 
-    /// <summary>Takes the entry of the pair that a change supersedes, and returns the pair.</summary>
+    /// <summary>Loads the entry of the version that a change supersedes, and returns that version.</summary>
     private KeyValue Supersede(in Effect effect, long revision)
     {
         var key = effect.Pair.Key;
@@ -446,7 +446,7 @@ public sealed partial class Replica : IDisposable
                 $"Revision {revision} supersedes a version from revision {effect.PreviousModRevision}, but the replica holds {modRevision}.");
     }
 
-    /// <summary>Takes the entry of a key's newest pair, if it has one.</summary>
+    /// <summary>Loads the entry of a key's newest version, if it has one.</summary>
     private void TakeNewest(ByteString key)
     {
         _superseded.Clear();
@@ -462,7 +462,7 @@ public sealed partial class Replica : IDisposable
         }
     }
 
-    /// <summary>The newest pair of a key, also one that is deleted and has not left yet.</summary>
+    /// <summary>The newest version of a key, including one that a bulk deletion has not removed yet.</summary>
     private KeyValue? Newest(ByteString key)
     {
         if (_pending.TryGetValue(key, out var pending))
@@ -474,9 +474,9 @@ public sealed partial class Replica : IDisposable
         return view.FindNewest(key);
     }
 
-    /// <param name="Pair">What a key has now; null if it was deleted.</param>
+    /// <param name="Pair">The key's current version; null if it was deleted.</param>
     /// <param name="Sub">The sub-revision at which it was put.</param>
-    /// <param name="TrailStart">Where its trail begins, among those of this batch.</param>
-    /// <param name="TrailLength">Bytes of the trail.</param>
+    /// <param name="TrailStart">The offset of its version chain in this batch's chain buffer.</param>
+    /// <param name="TrailLength">The length of the version chain in bytes.</param>
     private readonly record struct Put(KeyValue? Pair, int Sub, int TrailStart, int TrailLength);
 }

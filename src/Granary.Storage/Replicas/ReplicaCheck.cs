@@ -6,8 +6,8 @@ using Granary.Storage.Stores;
 namespace Granary.Storage.Replicas;
 
 /// <summary>
-/// Verifies that the families of one state agree, in bounded memory: what an event names is there, and there is nothing that no event
-/// names; what a lease holds and what is attached to it are the same.
+/// Verifies in bounded memory that the families of one state are consistent: everything that an event refers to exists, nothing lacks its event, and the lease
+/// attachments match the leases of the keys.
 /// </summary>
 public sealed class ReplicaCheck
 {
@@ -39,24 +39,24 @@ public sealed class ReplicaCheck
 
     public ReplicaState State { get; }
 
-    /// <summary>Pairs that are there now.</summary>
+    /// <summary>The number of current key-values.</summary>
     public long Keys { get; private set; }
 
-    /// <summary>Pairs that were superseded.</summary>
+    /// <summary>The number of superseded versions.</summary>
     public long Superseded { get; private set; }
 
     public long Events { get; private set; }
 
     public long Leases { get; private set; }
 
-    /// <summary>All that does not agree.</summary>
+    /// <summary>The number of inconsistencies.</summary>
     public long Found => _found;
 
     /// <summary>The first of them, each with its family and key.</summary>
     public IReadOnlyList<string> Findings => _findings;
 
     /// <param name="store">The store; nothing is written.</param>
-    /// <param name="progress">Told of the entries that were looked at since it was told last.</param>
+    /// <param name="progress">Called with the number of entries checked since the previous call.</param>
     /// <param name="cancellationToken">A token that cancels the operation.</param>
     /// <exception cref="InvalidDataException">The state itself cannot be read.</exception>
     public static ReplicaCheck Run(IStore store, Action<long>? progress, CancellationToken cancellationToken)
@@ -105,7 +105,7 @@ public sealed class ReplicaCheck
         {
             var entry = HistoryEntry.Read(cursor.Value);
 
-            // What a compaction has made unreadable goes away in steps.
+            // Compacted entries are removed in steps, so some may remain.
             if (entry.End <= State.CompactedRevision)
             {
                 return;
@@ -129,7 +129,7 @@ public sealed class ReplicaCheck
         });
     }
 
-    /// <summary>Counts the pairs of a trail that events must account for; returns the mod revisions of its last and its first one.</summary>
+    /// <summary>Counts the versions of a chain that events must account for, and returns the mod revisions of the oldest and the newest.</summary>
     private (long Oldest, long Newest) CountPast(ReadOnlySpan<byte> trail, (long Revision, int Sub) end)
     {
         long newest = 0;
@@ -156,7 +156,7 @@ public sealed class ReplicaCheck
         long ends = 0;
         long entries = 0;
 
-        // Of a bulk deletion, pairs may have left that have no event yet.
+        // A bulk deletion may have moved versions whose events are not stored yet.
         foreach (var deletion in State.Deferred)
         {
             var moved = deletion.Revision > State.CompactedRevision ? deletion.Moved.Count : 0;
@@ -172,7 +172,7 @@ public sealed class ReplicaCheck
                 Find(Family.Events, change.ChangedKey.Span, $"an event of revision {change.Revision} in a store of revision {State.Revision}");
             }
 
-            // Of the compacted revision and before, what was superseded may be gone.
+            // At or before the compacted revision, superseded versions may have been removed.
             if (change.Revision <= State.CompactedRevision)
             {
                 return;
@@ -296,7 +296,7 @@ public sealed class ReplicaCheck
         }
     }
 
-    /// <summary>Whether a pair has been deleted and only waits to be taken out of the store.</summary>
+    /// <summary>Whether a bulk deletion has deleted a version, but has not removed it from the store yet.</summary>
     private bool IsLeaving(ReadOnlySpan<byte> key, KeyValue pair) =>
         DeferredDeletion.Find(State.Deferred, key, pair.ModRevision, pair.Lease) >= 0;
 
@@ -312,7 +312,7 @@ public sealed class ReplicaCheck
     private (long ModRevision, int Sub)? Latest(ByteString key) =>
         ((long, int)?)_snapshot.Read(Family.Latest, key.Span, 0, static (stored, _) => (object)PairCodec.ReadPlace(LatestEntry.PairOf(stored)));
 
-    /// <summary>Whether the pair that an event superseded is there, and is said to have been superseded by this event.</summary>
+    /// <summary>Whether the version that an event superseded exists, and its version chain refers to this event.</summary>
     private bool HasPrevious(StoredEvent change, ReadOnlySpan<byte> previous) =>
         PastPairs.Find(_snapshot, change.ChangedKey, change.PreviousModRevision) is { } past
         && (past.ModRevision, past.End, past.EndSub) == (change.PreviousModRevision, change.Revision, change.Sub)
@@ -320,7 +320,7 @@ public sealed class ReplicaCheck
             ? PastPairs.ReadPutAt(_snapshot, change.ChangedKey, change.PreviousModRevision) is not null
             : PairCodec.ReadPlace(previous) == (past.ModRevision, past.Sub));
 
-    // Each of the one was found among the other: with equal counts there is none of the other that was not.
+    // Every reference was resolved, so equal counts prove that no stored item lacks a reference.
     private void Count(long named, long there, string whatNames, string whatIsThere)
     {
         if (named != there)

@@ -7,7 +7,7 @@ using Granary.Storage.Stores;
 
 namespace Granary.Storage.Replicas;
 
-/// <summary>What a replica is as a whole, after one applied index. Stored beside the data in the same batch.</summary>
+/// <summary>The replica-wide state at one applied index. It is written in the same batch as the data.</summary>
 /// <param name="AppliedIndex">Index of the last record that made this state.</param>
 /// <param name="Term">Term of the leader that wrote it.</param>
 /// <param name="Revision">Revision of the last commit; 1 when there was none.</param>
@@ -15,7 +15,7 @@ namespace Granary.Storage.Replicas;
 /// <param name="ClusterId">Identity of the cluster, 0 until founded.</param>
 /// <param name="MemberId">Identity of this member, 0 until founded.</param>
 /// <param name="Ranges">The range map, null until founded.</param>
-/// <param name="Alarms">The alarms that are up, in the order in which they were raised.</param>
+/// <param name="Alarms">The active alarms, in the order in which they were raised.</param>
 public sealed record ReplicaState(
     long AppliedIndex,
     long Term,
@@ -28,16 +28,16 @@ public sealed record ReplicaState(
 {
     public static readonly ReplicaState Initial = new(0, 0, 1, -1, 0, 0, null, []);
 
-    /// <summary>Commits that are visible, but that the store has not done with; by revision.</summary>
+    /// <summary>The bulk deletions that are visible but unfinished, in revision order.</summary>
     internal IReadOnlyList<DeferredDeletion> Deferred { get; init; } = [];
 
     /// <summary>Users, roles and whether authentication is on.</summary>
     public AuthState Auth { get; init; } = AuthState.Initial;
 
-    /// <summary>The leader that wrote the last record: with its index it says of which log this is a state. 0 when there was none.</summary>
+    /// <summary>The leader that wrote the last record; 0 if there was none. With the applied index, it identifies the log that this state belongs to.</summary>
     public ulong LeaderId { get; init; }
 
-    /// <summary>By which URLs other members reach this one; null for those that its settings name.</summary>
+    /// <summary>This member's peer URLs; null to use the configured ones.</summary>
     public IReadOnlyList<string>? PeerUrls { get; init; }
 
     internal static ReadOnlySpan<byte> StateKey => "state"u8;
@@ -48,7 +48,7 @@ public sealed record ReplicaState(
 
     private static ReadOnlySpan<byte> PeerUrlsKey => "peer urls"u8;
 
-    /// <summary>Whether an alarm of this kind is up, whichever member raised it.</summary>
+    /// <summary>Whether an alarm of this kind is active on any member.</summary>
     public bool HasAlarm(AlarmType kind)
     {
         foreach (var alarm in Alarms)
@@ -101,10 +101,10 @@ public sealed record ReplicaState(
     internal static bool IsUnfinished(IStoreSnapshot snapshot) =>
         snapshot.Read(Family.Meta, StateKey, 0, static (value, _) => value.ToArray()) is [StoreFormat.Unfinished, ..];
 
-    /// <summary>A store that was marked as unfinished is an empty one.</summary>
+    /// <summary>Removes the unfinished marker, which makes the store an empty one.</summary>
     internal static void StoreInitial(IStoreBatch batch) => batch.Delete(Family.Meta, StateKey);
 
-    /// <summary>Marks a store as unfinished: nobody opens it until a state is stored.</summary>
+    /// <summary>Marks a store as unfinished, so that it cannot be opened until a state is stored.</summary>
     internal static void StoreUnfinished(IStoreBatch batch) => batch.Put(Family.Meta, StateKey, [StoreFormat.Unfinished]);
 
     internal void Store(IStoreBatch batch, ByteWriter scratch, bool withRanges, bool withMembers)

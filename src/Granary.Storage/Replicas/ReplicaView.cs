@@ -8,8 +8,8 @@ using Granary.Storage.Stores;
 namespace Granary.Storage.Replicas;
 
 /// <summary>
-/// One state of a replica, shared by all who read it: data, revision and compaction are of the same moment.
-/// Counted; the storage snapshot is freed when the last holder lets go.
+/// One state of a replica, shared by its readers: data, revision and compacted revision are mutually consistent. Reference-counted; releasing the last
+/// reference frees the store snapshot.
 /// </summary>
 public sealed class ReplicaView : IKeyspaceView, IDisposable
 {
@@ -17,7 +17,7 @@ public sealed class ReplicaView : IKeyspaceView, IDisposable
 
     private const int MaxChangesOfTxn = 1 << 16;
 
-    // Attachments that a batch looks through itself.
+    // The maximum number of attachments that a batch scans itself.
     private const int MaxAttachedLook = 8192;
 
     private readonly IStoreSnapshot _snapshot;
@@ -68,7 +68,7 @@ public sealed class ReplicaView : IKeyspaceView, IDisposable
         }
     }
 
-    /// <summary>Whether one of some keys is attached to a lease.</summary>
+    /// <summary>Whether any key in a range is attached to a lease.</summary>
     public bool HasAttached(long lease, KeyRange keys)
     {
         var start = new ByteWriter();
@@ -166,13 +166,13 @@ public sealed class ReplicaView : IKeyspaceView, IDisposable
 
     public IPairCursor Scan(KeyRange keys, long revision)
     {
-        // Every pair that is there now is old enough for the current revision: no need to look.
+        // At the current revision every current version qualifies, so its mod revision need not be checked.
         var isCurrent = revision >= Revision;
         var latest = new LatestCursor(_snapshot, keys, isCurrent ? long.MaxValue : revision, State.Deferred);
         return isCurrent ? latest : new HistoricalCursor(latest, new SupersededCursor(_snapshot, keys, revision));
     }
 
-    // While a deletion of very many keys is on its way, nobody knows which of them a part still shows.
+    // While a bulk deletion is unfinished, it is unknown how many of its keys each part still contains.
     public KeyCount Counted(KeyRange keys, long revision) => State.Deferred.Count > 0 ? new KeyCount(0, [keys]) : _counts.Count(keys, revision);
 
     public void Remember(KeyRange keys, long revision, IReadOnlyList<CountedPart> parts)
@@ -186,7 +186,7 @@ public sealed class ReplicaView : IKeyspaceView, IDisposable
     /// <summary>What changed at the revisions from <paramref name="first"/> to <paramref name="last"/>, in order.</summary>
     public IEnumerable<StoredEvent> Events(long first, long last) => Events(new EventPlace(first), last);
 
-    /// <summary>What changed from a place on, up to the revision <paramref name="last"/>, in order.</summary>
+    /// <summary>The events from a position up to the revision <paramref name="last"/>, in order.</summary>
     public IEnumerable<StoredEvent> Events(EventPlace from, long last)
     {
         var end = last == long.MaxValue ? null : StoredEvent.Key(last + 1, 0);
@@ -196,7 +196,7 @@ public sealed class ReplicaView : IKeyspaceView, IDisposable
             return EventsInStore(start, end);
         }
 
-        // Where a deletion is on its way into the store, the rest of its events comes from there.
+        // The remaining events of an unfinished bulk deletion are not stored yet, so the deletion derives them.
         var events = Enumerable.Empty<StoredEvent>();
         foreach (var deletion in State.Deferred)
         {
@@ -212,8 +212,8 @@ public sealed class ReplicaView : IKeyspaceView, IDisposable
     }
 
     /// <summary>
-    /// What a watch from <paramref name="from"/> is told of, up to <paramref name="last"/>: of the compacted revision itself only the last
-    /// change of each key, since what it superseded may be gone.
+    /// The events that a watch from <paramref name="from"/> receives, up to <paramref name="last"/>. For the compacted revision itself, only the last change of
+    /// each key is included, because the versions that it superseded may have been removed.
     /// </summary>
     public IEnumerable<StoredEvent> WatchedEvents(EventPlace from, long last)
     {
@@ -222,7 +222,7 @@ public sealed class ReplicaView : IKeyspaceView, IDisposable
             return Events(from, last);
         }
 
-        // A commit of more changes than are looked through has a bulk deletion. Who puts keys beside one may have put some that it deleted again.
+        // A commit with more changes than this limit contains a bulk deletion, which may have deleted keys that the same commit put.
         var atCompaction = Events(CompactedRevision, CompactedRevision).Take(MaxChangesOfTxn + 1).ToList();
         if (atCompaction.Count > MaxChangesOfTxn)
         {
@@ -236,12 +236,12 @@ public sealed class ReplicaView : IKeyspaceView, IDisposable
     }
 
     /// <summary>
-    /// The change as watchers are told of it: of a delete only key and mod revision; with <paramref name="withPrevious"/> also the pair
-    /// that the key had before this revision, unless that is compacted or the change a create.
+    /// The change as a watch event. A delete has only the key and the mod revision. With <paramref name="withPrevious"/>, the event includes the version that
+    /// the key had before this revision, unless that is compacted or the change is a create.
     /// </summary>
     /// <param name="change">The change.</param>
-    /// <param name="withPrevious">Whether the pair before is wanted.</param>
-    /// <param name="readable">The compacted revision, or an earlier one from which on the store is known to have everything still.</param>
+    /// <param name="withPrevious">Whether to include the previous version.</param>
+    /// <param name="readable">The compacted revision, or an earlier one from which the store is known to retain all history.</param>
     public Event ReadEvent(in StoredEvent change, bool withPrevious, long? readable = null)
     {
         var key = change.ChangedKey;
@@ -258,24 +258,24 @@ public sealed class ReplicaView : IKeyspaceView, IDisposable
         return message;
     }
 
-    /// <summary>Brings the newest pair of a key into memory, for somebody who will read it. That may wait for the disk.</summary>
+    /// <summary>Loads the current version of a key into memory for an upcoming read. May block on disk I/O.</summary>
     public void Preload(ByteString key) => _snapshot.Preload(Family.Latest, key.Span);
 
-    /// <summary>Has the processor fetch the newest pair of a key, which will be read within microseconds. That waits for nothing.</summary>
+    /// <summary>Issues a CPU prefetch for the current version of a key that will be read within microseconds. Does not block.</summary>
     public void Prefetch(ByteString key) => _snapshot.Prefetch(Family.Latest, key.Span);
 
-    /// <summary>The newest pair of a key that the store shows, also one that is deleted and has not left yet.</summary>
+    /// <summary>The newest stored version of a key, including one that a bulk deletion has not removed yet.</summary>
     internal KeyValue? FindNewest(ByteString key) =>
         _snapshot.Read(Family.Latest, key.Span, key, static (stored, key) => PairCodec.Read(LatestEntry.PairOf(stored), key));
 
-    /// <summary>Writes the entry of a key's newest pair that the store shows to <paramref name="target"/>.</summary>
+    /// <summary>Copies the entry of a key's newest stored version to <paramref name="target"/>.</summary>
     internal void CopyNewest(ByteString key, ByteWriter target) => _snapshot.Read(Family.Latest, key.Span, target, static (stored, target) =>
     {
         target.Bytes(stored);
         return target;
     });
 
-    /// <summary>Writes the entry of a pair that has left before its event came to <paramref name="target"/>, as it was.</summary>
+    /// <summary>Writes to <paramref name="target"/> the original entry of a version that was moved to history before its event.</summary>
     internal void CopyMoved(ByteString key, long modRevision, ByteWriter target)
     {
         using var history = PastPairs.Entry(_snapshot, key, modRevision);
@@ -285,7 +285,7 @@ public sealed class ReplicaView : IKeyspaceView, IDisposable
         }
     }
 
-    /// <summary>Gives back one hold.</summary>
+    /// <summary>Releases one reference.</summary>
     public void Dispose()
     {
         if (Interlocked.Decrement(ref _holders) == 0)
@@ -322,7 +322,7 @@ public sealed class ReplicaView : IKeyspaceView, IDisposable
         }
     }
 
-    /// <summary>Whether a key that the store shows as attached to a lease has not been deleted as one of many.</summary>
+    /// <summary>Whether a stored lease attachment is still valid, that is, no bulk deletion has deleted its key.</summary>
     private bool IsAttached(ReadOnlySpan<byte> leaseKey)
     {
         if (State.Deferred.Count == 0)
@@ -335,18 +335,18 @@ public sealed class ReplicaView : IKeyspaceView, IDisposable
         return newest is not null && DeferredDeletion.Find(State.Deferred, key, newest.ModRevision, newest.Lease) < 0;
     }
 
-    /// <summary>Whether a pair is one that a compaction leaves.</summary>
+    /// <summary>Whether a version survives the compaction.</summary>
     private bool IsReadable(ByteString key, long modRevision) =>
         FindNewest(key)?.ModRevision == modRevision || (PastPairs.Find(_snapshot, key, modRevision) is { } past && past.ModRevision == modRevision && past.End > CompactedRevision);
 
-    /// <summary>The pair of one mod revision, wherever it is by now.</summary>
+    /// <summary>The version with exactly this mod revision, whether current or superseded.</summary>
     private KeyValue FindExactly(ByteString key, long modRevision) =>
         FindNewest(key) is { } latest && latest.ModRevision == modRevision
             ? latest
             : PastPairs.ReadPutAt(_snapshot, key, modRevision)
                 ?? throw new InvalidDataException($"the store has an event with mod revision {modRevision}, but not the key's version for it");
 
-    /// <summary>The pair that an event superseded; null if the event has none.</summary>
+    /// <summary>The superseded version that is stored with an event; null if the event has none.</summary>
     private KeyValue? ReadPrevious(long revision, int sub, ByteString key) =>
         _snapshot.Read(Family.Events, StoredEvent.Key(revision, sub), key, static (stored, key) =>
             StoredEvent.ReadPrevious(stored) is { IsEmpty: false } previous ? PairCodec.Read(previous, key) : null);

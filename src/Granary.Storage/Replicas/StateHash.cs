@@ -7,19 +7,19 @@ using Granary.Storage.Checksums;
 namespace Granary.Storage.Replicas;
 
 /// <summary>
-/// A checksum of all pairs that exist at a revision. It depends on nothing else: two members that agree have the same one, and a compaction
-/// changes it for no revision that can still be read.
+/// A checksum of all key-values that exist at a revision. It depends on nothing else: consistent members have the same checksum, and a
+/// compaction does not change it for any revision that is still readable.
 /// </summary>
 public static class StateHash
 {
     private const int PairsPerLook = 1024;
 
-    /// <exception cref="OperationCanceledException">The caller has left.</exception>
+    /// <exception cref="OperationCanceledException">The token was canceled.</exception>
     public static uint Of(ReplicaView view, long revision, CancellationToken cancellationToken)
     {
         var start = Stopwatch.GetTimestamp();
 
-        // As in etcd's, what the pairs are comes first: nobody takes an empty store for one without a checksum.
+        // As in etcd, hash the bucket name first, so that an empty store is not mistaken for one without a checksum.
         var hash = Crc32C.Compute("key"u8);
         var looked = 0;
         using var cursor = view.Scan(KeyRange.All, revision);
@@ -30,7 +30,7 @@ public static class StateHash
                 cancellationToken.ThrowIfCancellationRequested();
             }
 
-            // With its fields' lengths, so that no two states read as the same bytes.
+            // The encoding includes field lengths, so different states never produce the same bytes.
             hash = Crc32C.Continue(hash, cursor.Read(withValue: true).ToByteArray());
         }
 

@@ -2,7 +2,7 @@ using System.Diagnostics.Metrics;
 
 namespace Granary.Storage.Replicas;
 
-/// <summary>The meter of all that storage measures.</summary>
+/// <summary>The storage layer's metrics.</summary>
 public sealed class StorageMetrics
 {
     public const string Name = "Granary.Storage";

@@ -4,19 +4,19 @@ using Google.Protobuf;
 namespace Granary.Storage.Replicas;
 
 /// <summary>
-/// One change as the store remembers it: at which revision, which key, and which pair it superseded. Behind these the store has that pair itself, if it is small:
-/// so it is written once, behind all others, and found from its key by a <see cref="TrailCodec"/>.
+/// A stored change: its revision, its key, and which version it superseded. If that version is small, it follows these fields. It is thus written once,
+/// appended in revision order, and found from its key through a <see cref="TrailCodec"/> chain.
 /// </summary>
 public readonly record struct StoredEvent(long Revision, int Sub, bool IsDelete, ByteString ChangedKey, long PreviousModRevision)
 {
-    // What the first byte says.
+    // The flags of the first byte.
     private const byte Deletes = 1;
     private const byte IsInHistory = 2;
 
-    /// <summary>The mod revision under which the history has the pairs that this event was the last to supersede; 0 if it has none.</summary>
+    /// <summary>The mod revision in the key of the history entry whose newest version this event superseded; 0 if there is none.</summary>
     internal long HistoryRevision { get; init; }
 
-    /// <summary>Whether the pair that was superseded is behind it.</summary>
+    /// <summary>Whether the superseded version is stored with the event.</summary>
     internal bool HasPrevious { get; init; }
 
     internal static byte[] Key(long revision, int sub)
@@ -27,7 +27,7 @@ public readonly record struct StoredEvent(long Revision, int Sub, bool IsDelete,
         return key;
     }
 
-    /// <summary>Writes all but the superseded pair, which follows it.</summary>
+    /// <summary>Writes everything except the superseded version, which the caller appends.</summary>
     internal static void Write(ByteWriter target, bool isDelete, long previousModRevision, long historyRevision, ReadOnlySpan<byte> key)
     {
         target.Byte((byte)((isDelete ? Deletes : 0) | (historyRevision != 0 ? IsInHistory : 0)));
@@ -43,14 +43,14 @@ public readonly record struct StoredEvent(long Revision, int Sub, bool IsDelete,
     /// <summary>Which key changed.</summary>
     internal static ReadOnlySpan<byte> ReadKey(ReadOnlySpan<byte> value) => Read(value, out _, out _, out _);
 
-    /// <summary>The superseded pair as <see cref="PairCodec"/> stores it; nothing if there was none, or the history has it.</summary>
+    /// <summary>The superseded version in the encoding of <see cref="PairCodec"/>; empty if there was none, or if it is in history.</summary>
     internal static ReadOnlySpan<byte> ReadPrevious(ReadOnlySpan<byte> value)
     {
         Read(value, out _, out _, out var previous);
         return previous;
     }
 
-    /// <summary>Everything, in place.</summary>
+    /// <summary>Decodes the event without copying.</summary>
     /// <returns>Which key changed.</returns>
     internal static ReadOnlySpan<byte> Read(ReadOnlySpan<byte> value, out bool isDelete, out long previousModRevision, out ReadOnlySpan<byte> previous) =>
         Read(value, out isDelete, out previousModRevision, out _, out previous);

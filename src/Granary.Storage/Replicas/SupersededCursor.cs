@@ -8,16 +8,16 @@ using Granary.Storage.Stores;
 namespace Granary.Storage.Replicas;
 
 /// <summary>
-/// The superseded pairs that keys had at one revision, as far as the history knows them: <see cref="LatestCursor"/> finds those that a trail still leads to. It looks at each
-/// key that has history in the range, which takes a seek. After some of them it finds out which keys have changed since the revision, if those are not too many, and
-/// looks at them only.
+/// Scans history for the superseded versions that keys had at one revision; <see cref="LatestCursor"/> finds those that are still in a current version's chain.
+/// Each key with history in the range costs a seek. After some keys, the cursor therefore determines which keys have changed since the revision and, unless
+/// there are too many, visits only those.
 /// </summary>
 internal sealed class SupersededCursor : IPairCursor
 {
-    // After so many keys it looks for changes the first time, then after four times as many each time.
+    // The number of keys before the first search for changes. The threshold quadruples after each search.
     private const int KeysBeforeChanges = 16;
 
-    // A change is read in so much less time than a key is looked at.
+    // Visiting one key costs about as much as reading this many changes.
     private const int ChangesPerKey = 4;
     private const int MaxChanges = 1 << 14;
 
@@ -27,12 +27,12 @@ internal sealed class SupersededCursor : IPairCursor
     private readonly long _revision;
     private readonly ByteWriter _seekKey = new();
 
-    // The pair that it is on; as it is stored, once somebody has asked for it.
+    // The version at the cursor. Its stored bytes are loaded on first use.
     private readonly ByteWriter _pair = new();
     private PastPair _past;
     private byte[] _key = [];
 
-    // Where the cursor is: before its first entry or on its way to one, on one that is still to be looked at, or on one that has been.
+    // The cursor's state: before its first entry or in a paused move (_isUnderWay), on an unexamined entry (_isAhead), or on an examined one.
     private bool _isUnderWay = true;
     private bool _isAhead;
 
@@ -40,7 +40,7 @@ internal sealed class SupersededCursor : IPairCursor
     private int _changesAfter = KeysBeforeChanges;
     private ChangedKeys? _changes;
 
-    // The keys that are left to be looked at, from when they are known.
+    // The changed keys that remain to be visited, once they are known.
     private IEnumerator<ByteString>? _changed;
 
     public SupersededCursor(IStoreSnapshot snapshot, KeyRange keys, long revision)
@@ -84,7 +84,7 @@ internal sealed class SupersededCursor : IPairCursor
             _key = HistoryKey.Key(_cursor.Key);
             if (_changed is not null && !_changed.Current.Span.SequenceEqual(_key))
             {
-                // The history does not have it there.
+                // History has no entry for the changed key at this revision.
                 continue;
             }
 

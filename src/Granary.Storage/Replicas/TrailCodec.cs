@@ -1,20 +1,20 @@
 namespace Granary.Storage.Replicas;
 
 /// <summary>
-/// Where the pairs are that a key had one after the other, the newest first: for each by how many revisions it is older than what superseded it, and its
-/// sub-revision, as varints. What superseded the first one is stored beside the trail. The event of each has the pair before it, see <see cref="StoredEvent"/>, so
-/// whoever has a trail finds all of its pairs.
+/// Encodes a version chain: the positions of consecutive versions of a key, newest first. Each link is two varints: the number of revisions between the version
+/// and the event that superseded it, and the version's sub-revision. The position of the event that superseded the first version is stored outside the chain.
+/// Each event holds the version that it superseded, see <see cref="StoredEvent"/>, so the chain locates all of its versions.
 /// </summary>
 internal static class TrailCodec
 {
-    // A longer one goes into the history. So many bytes are about eight pairs: the history is written as many times less often.
+    // A longer chain moves to history. This is about eight versions, so history is written about an eighth as often.
     public const int MaxBytes = 32;
 
-    /// <summary>Writes a trail that begins with a pair and goes on with those before it.</summary>
-    /// <param name="target">Where it goes.</param>
-    /// <param name="end">The revision at which the pair was superseded.</param>
-    /// <param name="pair">Where it was put.</param>
-    /// <param name="before">The trail behind it.</param>
+    /// <summary>Writes a chain that starts with a version and continues with the earlier ones.</summary>
+    /// <param name="target">The destination.</param>
+    /// <param name="end">The revision at which the version was superseded.</param>
+    /// <param name="pair">The position of its put.</param>
+    /// <param name="before">The chain of the earlier versions.</param>
     public static void Write(ByteWriter target, long end, (long Revision, int Sub) pair, ReadOnlySpan<byte> before)
     {
         target.Varint(end - pair.Revision);
@@ -22,9 +22,9 @@ internal static class TrailCodec
         target.Bytes(before);
     }
 
-    /// <summary>The newest pair that was put at a revision or before it; null if the trail begins later.</summary>
-    /// <param name="trail">The trail.</param>
-    /// <param name="end">What superseded its first pair.</param>
+    /// <summary>The newest version that was put at or before a revision; null if all versions of the chain are later.</summary>
+    /// <param name="trail">The version chain.</param>
+    /// <param name="end">The position of the event that superseded its first version.</param>
     /// <param name="revision">The revision.</param>
     public static PastPair? Find(ReadOnlySpan<byte> trail, (long Revision, int Sub) end, long revision)
     {
@@ -43,13 +43,13 @@ internal static class TrailCodec
         return null;
     }
 
-    /// <summary>The next pair of a trail.</summary>
-    /// <param name="reader">Where the reader of the trail is.</param>
-    /// <param name="end">What superseded it: the pair that was read before.</param>
+    /// <summary>Reads the next version of a chain.</summary>
+    /// <param name="reader">The reader of the chain.</param>
+    /// <param name="end">The position of the event that superseded it, which is that of the previously read version.</param>
     public static PastPair Next(ref ByteReader reader, (long Revision, int Sub) end) =>
         new(end.Revision - reader.Varint(), (int)reader.Varint(), end.Revision, end.Sub);
 
-    /// <summary>The mod revision of the last pair.</summary>
+    /// <summary>The mod revision of the oldest version in a chain.</summary>
     public static long Oldest(ReadOnlySpan<byte> trail, long end)
     {
         var reader = new ByteReader(trail);
