@@ -4,13 +4,13 @@ using Granary.Storage.Checksums;
 namespace Granary.Log.Engines.Embedded;
 
 /// <summary>
-/// The first block of a segment file: whose log it is, and which record comes first.
+/// The first block of a segment file. It identifies the log and the segment's first record.
 /// <code>
 /// 0  magic          16 log id                 32 first index, u64
 /// 8  crc32c, u32    (of the whole block,      40 bytes of the segment, u64
 /// 12 version, u32    this field as zero)      48 zeros up to 4096
 /// </code>
-/// Magic and checksum stay where they are in every later version.
+/// The magic number and the checksum keep their offsets in every later version.
 /// </summary>
 internal readonly record struct SegmentHeader(Guid LogId, long FirstIndex, long SegmentBytes)
 {

@@ -6,8 +6,9 @@ using Microsoft.Extensions.Logging;
 namespace Granary.Log.Engines.Postgres;
 
 /// <summary>
-/// Makes base snapshots of this process's replica beside the traffic, so that the log in the database does not grow for ever. One process at a
-/// time makes one; who leads does it only if nobody follows, or those who do have let too much time pass.
+/// Writes base snapshots of this process's replica in the background, so that the log in the database does not grow without bound. Only one
+/// process writes a snapshot at a time. The leader does so only if it has no followers, or if they have left a due snapshot unwritten for too
+/// long.
 /// </summary>
 internal sealed partial class BaseSnapshots : IDisposable
 {
@@ -24,7 +25,7 @@ internal sealed partial class BaseSnapshots : IDisposable
     private readonly CancellationTokenSource _stopping = new();
     private readonly Task _running;
 
-    // Bytes of the records behind the newest snapshot, when the database was last asked, and what had been seen of the log by then.
+    // As of the last query: the size of the records after the newest snapshot, and the log bytes that this process had seen.
     private (long Bytes, long Seen)? _behind;
     private long? _dueSince;
     private bool _hasObsoleteSegments;
@@ -62,7 +63,7 @@ internal sealed partial class BaseSnapshots : IDisposable
             }
             catch (Exception) when (_stopping.IsCancellationRequested)
             {
-                // It stops.
+                // The process is stopping.
             }
             catch (Exception exception)
             {
@@ -85,7 +86,7 @@ internal sealed partial class BaseSnapshots : IDisposable
         return isDue;
     }
 
-    // A replica that is known to differ from the others is nobody's base.
+    // A replica that is known to differ from the others must not become a base snapshot.
     private bool IsLeftToOthers() =>
         (_duty.IsFollowed && BootClock.Instance.GetElapsedTime(_dueSince!.Value) < LeaderPatience)
         || _replica.State.Alarms.Any(alarm => alarm.Alarm == AlarmType.Corrupt && alarm.MemberID == _duty.MemberId);

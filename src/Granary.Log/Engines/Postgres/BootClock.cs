@@ -4,8 +4,8 @@ using System.Runtime.InteropServices;
 namespace Granary.Log.Engines.Postgres;
 
 /// <summary>
-/// Time since the machine was started, that in which it was suspended included: no clock that somebody sets, and none that stands still
-/// while another machine takes over.
+/// The time since the machine booted, including time spent suspended. This clock cannot be set, and it does not stand still while another
+/// machine takes over.
 /// </summary>
 public sealed class BootClock : TimeProvider
 {

@@ -4,33 +4,35 @@ using Granary.Storage.Replicas;
 namespace Granary.Log.Engines.Postgres;
 
 /// <summary>
-/// Has the replica follow whoever leads: by what the leader itself sends, and by the table where nothing comes from it. One thread looks at the
-/// table and begins and ends terms; records may come on any.
+/// Keeps the replica following the current leader: from the records that the leader sends, or from the table if none arrive. One thread polls
+/// the table and starts and ends terms; records may arrive on any thread.
 /// </summary>
-/// <param name="database">Has the tables.</param>
-/// <param name="replica">Of this process.</param>
-/// <param name="follower">Of that replica.</param>
-/// <param name="known">Told who leads.</param>
-/// <param name="heartbeat">How often a leader gives a sign of life.</param>
+/// <param name="database">The database that holds the log.</param>
+/// <param name="replica">This process's replica.</param>
+/// <param name="follower">Applies records to that replica.</param>
+/// <param name="known">Is updated with the current leader.</param>
+/// <param name="heartbeat">The leader's heartbeat interval.</param>
 internal sealed class Following(PostgresDatabase database, Replica replica, Follower follower, KnownLeader known, TimeSpan heartbeat)
 {
     private static readonly TimeSpan TidyingAtATime = TimeSpan.FromMilliseconds(10);
 
-    // How often it is looked whether this process is a member still, in looks at who leads.
+    // The number of leadership polls per check that this process is still a member.
     private const int LooksPerMemberCheck = 5;
 
     private readonly LastTime _taken = new();
 
-    // What was last seen in the row of who leads.
+    // The values last seen in the leadership row.
     private long _leaderId;
     private long _beats;
     private int _looks;
     private volatile bool _isLearner;
 
-    /// <summary>Whether this process was a learner when that was last looked at.</summary>
+    /// <summary>Whether this process was a learner at the last check.</summary>
     public bool IsLearner => _isLearner;
 
-    /// <summary>Another one leads, or nobody: what it has written is read from the table, unless it comes from the leader itself.</summary>
+    /// <summary>
+    /// Handles one poll while this process is not the leader. New records are read from the table, unless the leader is sending them.
+    /// </summary>
     public void Look(PostgresSession session, LeadershipRow row, Candidate candidate)
     {
         var isFirstLook = _leaderId == 0;
@@ -48,7 +50,7 @@ internal sealed class Following(PostgresDatabase database, Replica replica, Foll
         }
         else if (!isFirstLook && (isAnother || row.Beats != _beats))
         {
-            // What stood there before this process looked may be of one that is dead, of its own former life too.
+            // The first poll is no heartbeat: the row may be from a dead leader, including an earlier run of this member.
             known.Heard.Note();
         }
 
@@ -58,8 +60,8 @@ internal sealed class Following(PostgresDatabase database, Replica replica, Foll
             _isLearner = PostgresMembers.Self(session, database, candidate).IsLearner;
         }
 
-        // What comes from the leader itself may be ahead of the row, and may come while the row is looked at. What is of another leader cannot be:
-        // it is looked whether the log goes on from there.
+        // Records that the leader sends may be ahead of the row, and may arrive during this poll. Records of another leader cannot be ahead, so in
+        // that case check that the log continues from the replica's last record.
         if (row.LastToShow > follower.AppliedIndex && !IsTaking)
         {
             PostgresStart.Read(session, database, follower, after => Math.Max(row.LastToShow, after));
@@ -73,11 +75,12 @@ internal sealed class Following(PostgresDatabase database, Replica replica, Foll
         known.TellChanged();
     }
 
-    /// <summary>Takes records that the leader has sent.</summary>
-    /// <param name="leader">Who sent them.</param>
-    /// <param name="first">The index of the first.</param>
-    /// <param name="records">One after the other; none is a sign of life, null that it does not lead.</param>
-    /// <returns>Whether they follow on what is here.</returns>
+    /// <summary>Applies records that the leader has sent.</summary>
+    /// <param name="leader">The leader that sent them.</param>
+    /// <param name="first">The index of the first record.</param>
+    /// <param name="records">Consecutive records. An empty array is a heartbeat; null means that the sender cannot serve them as the
+    /// leader.</param>
+    /// <returns>Whether the records continue the replica's log.</returns>
     public bool Take(Leader leader, long first, byte[][]? records)
     {
         if (records is null || !ReferenceEquals(leader, known.Leader) || !follower.Take(leader.Id, first, records))
@@ -90,7 +93,7 @@ internal sealed class Following(PostgresDatabase database, Replica replica, Foll
         _taken.Note();
         known.Heard.Note();
 
-        // Not for long, so that what comes meanwhile need not wait.
+        // Limit the cleanup time, so that records that arrive in the meantime are not delayed.
         while (follower.Tidy() && BootClock.Instance.GetElapsedTime(now) < TidyingAtATime)
         {
         }
@@ -98,7 +101,7 @@ internal sealed class Following(PostgresDatabase database, Replica replica, Foll
         return true;
     }
 
-    /// <summary>This process leads from now on.</summary>
+    /// <summary>Records that this process has become the leader.</summary>
     public void BeginOwnTerm(PostgresLeadership leadership, ulong memberId)
     {
         _leaderId = leadership.LeaderId;
@@ -106,7 +109,7 @@ internal sealed class Following(PostgresDatabase database, Replica replica, Foll
         known.TellChanged();
     }
 
-    /// <summary>Nobody is known to lead.</summary>
+    /// <summary>Records that no leader is known.</summary>
     public void EndTerm()
     {
         _taken.Forget();

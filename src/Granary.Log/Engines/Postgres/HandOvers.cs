@@ -3,18 +3,20 @@ using Granary.Mvcc.Errors;
 
 namespace Granary.Log.Engines.Postgres;
 
-/// <summary>Leadership that this process gives to a member that is named: asked for by anybody, done by the thread that leads.</summary>
-/// <param name="known">Who leads.</param>
-/// <param name="patience">How long the other one may take.</param>
+/// <summary>
+/// Transfers leadership from this process to a given member. Any thread may request a transfer, and the leader's thread performs it.
+/// </summary>
+/// <param name="known">The current leader.</param>
+/// <param name="patience">How long the successor may take to become the leader.</param>
 internal sealed class HandOvers(KnownLeader known, TimeSpan patience)
 {
     private readonly Lock _gate = new();
     private TaskCompletionSource<ulong> _asked = NewTerm();
 
-    /// <summary>Completes with the member that is to lead.</summary>
+    /// <summary>Completes with the ID of the requested successor.</summary>
     public Task<ulong> Asked => _asked.Task;
 
-    /// <summary>A term of this process begins: what was asked of the one before is done, or cannot be done any more.</summary>
+    /// <summary>Called when this process starts a term. A request from the previous term is either complete or obsolete.</summary>
     public void BeginTerm()
     {
         lock (_gate)
@@ -26,8 +28,9 @@ internal sealed class HandOvers(KnownLeader known, TimeSpan patience)
         }
     }
 
-    /// <summary>Asks, and waits until another one leads.</summary>
-    /// <exception cref="EtcdException">This process does not lead, or the other one did not take over in time, or a third one did.</exception>
+    /// <summary>Requests the transfer, and waits until the next term has a leader.</summary>
+    /// <exception cref="EtcdException">This process is not the leader, the successor did not take over in time, or another member
+    /// did.</exception>
     public async Task Run(ulong successor, CancellationToken cancellationToken)
     {
         var before = known.Leader;

@@ -1,14 +1,14 @@
 namespace Granary.Log.Engines.Postgres;
 
-/// <summary>What says whether it is for this process to make a base snapshot.</summary>
+/// <summary>The information that determines whether this process should write a base snapshot.</summary>
 internal interface ISnapshotDuty
 {
-    /// <summary>Bytes of the records that this process has appended or taken since it was started.</summary>
+    /// <summary>The size of the records that this process has appended, or applied as a follower, since it started.</summary>
     long SeenBytes { get; }
 
-    /// <summary>Whether this process leads and another one takes its records.</summary>
+    /// <summary>Whether this process is the leader and a follower is fetching its records.</summary>
     bool IsFollowed { get; }
 
-    /// <summary>The member that this process is.</summary>
+    /// <summary>This process's member ID.</summary>
     ulong MemberId { get; }
 }

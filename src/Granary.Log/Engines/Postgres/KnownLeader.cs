@@ -3,8 +3,8 @@ using Granary.Log.Commits;
 namespace Granary.Log.Engines.Postgres;
 
 /// <summary>
-/// Who leads, as far as this process knows: for all who ask, or wait for a change. One thread has it change; anybody may note that the leader gives
-/// a sign of life, or none.
+/// The leader as known to this process, for callers that query it or wait for a change. Only one thread changes it; any thread may record or reset
+/// the leader's last heartbeat.
 /// </summary>
 internal sealed class KnownLeader : IDisposable
 {
@@ -12,16 +12,16 @@ internal sealed class KnownLeader : IDisposable
     private volatile TaskCompletionSource _changed = NewChange();
     private CancellationTokenSource? _over;
 
-    /// <summary>The one that leads, or did last.</summary>
+    /// <summary>The current or most recent leader.</summary>
     public Leader Leader => _leader;
 
-    /// <summary>When it last gave a sign of life.</summary>
+    /// <summary>The time of the leader's last heartbeat.</summary>
     public LastTime Heard { get; } = new();
 
-    /// <summary>Completes at the next change. Whoever takes it before looking at the leader misses none.</summary>
+    /// <summary>Completes at the next change. A caller that reads this before it reads the leader misses no change.</summary>
     public Task NextChange => _changed.Task;
 
-    /// <summary>Returns when this is not the leader any more, or something else about it has changed.</summary>
+    /// <summary>Waits until the given leader is replaced, or anything else about it changes.</summary>
     public async Task Changed(Leader seen, CancellationToken cancellationToken)
     {
         var changed = NextChange;
@@ -31,7 +31,7 @@ internal sealed class KnownLeader : IDisposable
         }
     }
 
-    /// <summary>A term is over: who waits for its leader waits no more.</summary>
+    /// <summary>Ends the term, and cancels the calls that wait for its leader.</summary>
     public void End()
     {
         Heard.Forget();
@@ -40,19 +40,21 @@ internal sealed class KnownLeader : IDisposable
         TellChanged();
     }
 
-    /// <summary>A term begins; the one before is over. Whoever waits is told by <see cref="TellChanged"/>, when all else is ready.</summary>
+    /// <summary>
+    /// Starts a term after the previous one has ended. Waiters are notified by <see cref="TellChanged"/> once everything else is ready.
+    /// </summary>
     /// <param name="term">The number of the term.</param>
-    /// <param name="leaderId">The id that no other leader has.</param>
-    /// <param name="memberId">The member that leads.</param>
-    /// <param name="silo">Where that is.</param>
-    /// <param name="isOwn">Whether it is this process.</param>
+    /// <param name="leaderId">An ID unique to this leader.</param>
+    /// <param name="memberId">The leader's member ID.</param>
+    /// <param name="silo">The address of the leader's silo.</param>
+    /// <param name="isOwn">Whether this process is the leader.</param>
     public void Begin(long term, long leaderId, ulong memberId, string silo, bool isOwn)
     {
         _over = new CancellationTokenSource();
         _leader = new Leader(term, (ulong)leaderId, memberId, silo, isOwn, _over.Token);
     }
 
-    /// <summary>Has those who wait look again.</summary>
+    /// <summary>Wakes the waiters, so that they check again.</summary>
     public void TellChanged()
     {
         var changed = _changed;

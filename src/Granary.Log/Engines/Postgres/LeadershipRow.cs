@@ -2,25 +2,25 @@ using Granary.Mvcc;
 
 namespace Granary.Log.Engines.Postgres;
 
-/// <summary>What the row of leadership says at one moment.</summary>
-/// <param name="Term">Grows with each leader.</param>
-/// <param name="LeaderId">Of each leader another, by chance: terms may begin anew when a database has lost some.</param>
-/// <param name="Holder">Who leads, or led last.</param>
-/// <param name="MemberId">Its id in the cluster.</param>
-/// <param name="Silo">The address of its silo.</param>
-/// <param name="Beats">Grows with each sign of life.</param>
-/// <param name="LeaseTime">How long its holder may be silent.</param>
-/// <param name="IsReleased">Whether its holder has given it up.</param>
-/// <param name="Successor">The member that is to take over from a holder who has given it up; 0 for any.</param>
+/// <summary>The content of the leadership row at one moment.</summary>
+/// <param name="Term">Increases with each leader.</param>
+/// <param name="LeaderId">A random ID per leader. Term numbers can repeat after the database loses data.</param>
+/// <param name="Holder">The current or most recent leader.</param>
+/// <param name="MemberId">The leader's member ID.</param>
+/// <param name="Silo">The address of the leader's silo.</param>
+/// <param name="Beats">The heartbeat counter.</param>
+/// <param name="LeaseTime">How long the leader may go without a heartbeat.</param>
+/// <param name="IsReleased">Whether the leader has resigned.</param>
+/// <param name="Successor">The member that should take over from a leader that has resigned; 0 for any.</param>
 /// <param name="LastIndex">The last record of the log.</param>
-/// <param name="ShownIndex">The last record that its holder is known to show.</param>
+/// <param name="ShownIndex">The last record that the leader is known to have published.</param>
 public sealed record LeadershipRow(
     long Term, long LeaderId, string Holder, ulong MemberId, string Silo, long Beats, TimeSpan LeaseTime, bool IsReleased, ulong Successor, long LastIndex, long ShownIndex)
 {
     private const string Columns = "term, leader_id, holder, member_id, silo, beats, lease_milliseconds, is_released, successor, shown_index";
 
     /// <summary>
-    /// The last record that may be shown by those who follow, also when nobody leads. What is behind it may not be durable everywhere: it is gone if the database
+    /// The last record that followers may publish, even while there is no leader. Later records may not be durable everywhere, and may be lost if the database
     /// fails over to another machine.
     /// </summary>
     public long LastToShow => Math.Min(ShownIndex, LastIndex);
@@ -39,10 +39,10 @@ public sealed record LeadershipRow(
             ShownIndex: row.GetInt64(9),
             LastIndex: row.GetInt64(10))).SingleOrDefault() ?? throw new PostgresUnusableException("the leadership table is empty: it was modified outside Granary");
 
-    /// <summary>The last record of the log, in SQL.</summary>
+    /// <summary>The SQL expression for the index of the log's last record.</summary>
     internal static string LastIndexOf(PostgresDatabase database) => $"(SELECT coalesce(max(index), 0) FROM {database.Log})";
 
-    /// <summary>Begins the next term, if the row is still as it was seen; null if it is not.</summary>
+    /// <summary>Starts the next term if the row is unchanged since it was read; otherwise returns null.</summary>
     internal LeadershipRow? TakeOver(PostgresSession session, PostgresDatabase database, TimeSpan leaseTime, Candidate candidate)
     {
         var leaderId = (long)RandomId.New();
@@ -57,7 +57,7 @@ public sealed record LeadershipRow(
             """,
             [Term, Beats, candidate.Holder, (long)leaseTime.TotalMilliseconds, (long)candidate.MemberId, leaderId, LeaderId, candidate.Silo]);
 
-        // What the leader before was appending is there now, or will never be: only a statement that begins now sees it for certain.
+        // The previous leader's in-flight append is now committed or never will be. Only a statement that starts now is sure to see it.
         return takeOver.ExecuteDurably() == 1 && Read(session, database) is var row && row.LeaderId == leaderId ? row : null;
     }
 }

@@ -7,8 +7,8 @@ using Microsoft.Extensions.Logging;
 namespace Granary.Log.Engines.Postgres;
 
 /// <summary>
-/// What a log begins with, where that is not an empty store: what a restore or an import has made is the base snapshot before its first record.
-/// It has an id by chance in place of a leader's, by which its copies are known.
+/// The initial state of a log that does not start from an empty store. The result of a restore or an import becomes the base snapshot before
+/// the first record. It has a random ID in place of a leader ID, which identifies its copies.
 /// </summary>
 internal static partial class LogOrigin
 {
@@ -16,18 +16,18 @@ internal static partial class LogOrigin
 
     private static readonly TimeSpan WaitInterval = TimeSpan.FromMilliseconds(500);
 
-    /// <summary>Whether a store is of no record, and not empty.</summary>
+    /// <summary>Whether a store has applied no record but is not empty.</summary>
     public static bool Is(ReplicaState? state) => state is { AppliedIndex: 0 } && !ReferenceEquals(state, ReplicaState.Initial);
 
-    /// <summary>The id of what the log begins with; 0 for an empty store.</summary>
+    /// <summary>The ID of the log's origin; 0 if the log starts from an empty store.</summary>
     public static ulong Find(PostgresSession session, PostgresDatabase database) => (ulong)session.Sql($"SELECT origin FROM {database.Leadership}").Scalar<long>();
 
-    /// <summary>Looks whether a replica that has no record yet is what the log begins with.</summary>
-    /// <param name="session">To the database.</param>
-    /// <param name="database">Has the tables.</param>
-    /// <param name="id">The replica's; 0 of an empty one.</param>
-    /// <exception cref="PostgresBehindException">The replica is empty, and the log does not begin so.</exception>
-    /// <exception cref="PostgresUnusableException">The replica is not, and the log does not begin with it.</exception>
+    /// <summary>Checks that a replica without any record matches the log's origin.</summary>
+    /// <param name="session">The session.</param>
+    /// <param name="database">The database that holds the log.</param>
+    /// <param name="id">The replica's origin ID; 0 for an empty replica.</param>
+    /// <exception cref="PostgresBehindException">The replica is empty, but the log does not start from an empty store.</exception>
+    /// <exception cref="PostgresUnusableException">The replica is not empty, and is not the log's origin.</exception>
     public static void Check(PostgresSession session, PostgresDatabase database, ulong id)
     {
         if (Find(session, database) is var origin && origin != id)
@@ -38,9 +38,9 @@ internal static partial class LogOrigin
         }
     }
 
-    /// <summary>Has the log begin with a store, unless it did already.</summary>
-    /// <exception cref="PostgresUnusableException">It has begun otherwise.</exception>
-    /// <exception cref="OperationCanceledException">Nobody waits any more.</exception>
+    /// <summary>Makes a store the log's origin, unless it already is.</summary>
+    /// <exception cref="PostgresUnusableException">The log has already started from another state.</exception>
+    /// <exception cref="OperationCanceledException">The token was canceled.</exception>
     public static void Begin(PostgresSession session, PostgresDatabase database, IStore store, ReplicaState state, ILogger logger, CancellationToken cancellationToken)
     {
         if (state.LeaderId != 0 && Find(session, database) == state.LeaderId)

@@ -1,6 +1,6 @@
 namespace Granary.Log.Engines.Postgres;
 
-/// <summary>What a replica needs next is not in the log: it has to begin from the base snapshot.</summary>
+/// <summary>The log does not contain what the replica needs next, so the replica must be seeded from the base snapshot.</summary>
 public sealed class PostgresBehindException(string message) : Exception(message)
 {
     public PostgresBehindException(long appliedIndex, long snapshotIndex)

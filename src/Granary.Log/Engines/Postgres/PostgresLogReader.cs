@@ -3,18 +3,18 @@ namespace Granary.Log.Engines.Postgres;
 /// <summary>Reads the records of the log, in order.</summary>
 public static class PostgresLogReader
 {
-    // Of each read: all together may take as long as there are records.
+    // Applies to each read. The total time is unbounded, because it depends on the number of records.
     private const int TimeoutSeconds = 30;
 
-    /// <summary>Hands over the records behind one, up to another.</summary>
-    /// <param name="session">To the database.</param>
-    /// <param name="database">Has the tables.</param>
-    /// <param name="after">The last record that is known already; 0 for none.</param>
+    /// <summary>Replays the records after one index, up to and including another.</summary>
+    /// <param name="session">The session.</param>
+    /// <param name="database">The database that holds the log.</param>
+    /// <param name="after">The last record that the caller already has; 0 for none.</param>
     /// <param name="leaderId">The leader that wrote it.</param>
     /// <param name="through">The last one to be read.</param>
-    /// <param name="replay">Gets them.</param>
-    /// <exception cref="PostgresBehindException">The next one is not kept any more.</exception>
-    /// <exception cref="PostgresUnusableException">Some are missing, or the one that is known is another one here.</exception>
+    /// <param name="replay">Receives the records.</param>
+    /// <exception cref="PostgresBehindException">The next record is no longer retained.</exception>
+    /// <exception cref="PostgresUnusableException">Records are missing, or the caller's last record differs from the log's.</exception>
     public static void Replay(PostgresSession session, PostgresDatabase database, long after, ulong leaderId, long through, ReplayRecord replay)
     {
         if (through < after)

@@ -1,21 +1,21 @@
 namespace Granary.Log.Engines.Postgres;
 
-/// <summary>Where the log is kept, and how leadership over it is held.</summary>
+/// <summary>Where the log is stored, and the settings of leader election.</summary>
 public sealed record PostgresOptions
 {
     /// <summary>Npgsql's connection string; several hosts are those of one cluster, of which the primary is used.</summary>
     public required string ConnectionString { get; init; }
 
-    /// <summary>The schema that has the tables: each store of a database has its own.</summary>
+    /// <summary>The schema that holds the tables. Each store in a database has its own.</summary>
     public string Schema { get; init; } = "granary";
 
-    /// <summary>How long a leader may be silent before another takes over.</summary>
+    /// <summary>How long a leader may go without a heartbeat before a follower takes over.</summary>
     public TimeSpan LeaseTime { get; init; } = TimeSpan.FromSeconds(1);
 
-    /// <summary>How often a leader says that it is there, and the others look.</summary>
+    /// <summary>How often the leader sends a heartbeat and the followers poll for it.</summary>
     public TimeSpan HeartbeatInterval { get; init; } = TimeSpan.FromMilliseconds(100);
 
-    /// <summary>How long whoever asks for proof of leadership waits for it.</summary>
+    /// <summary>How long a caller waits for leadership to be confirmed.</summary>
     public TimeSpan ProofTimeout { get; init; } = TimeSpan.FromSeconds(7);
 
     /// <summary>The minimum size of the records between two base snapshots.</summary>

@@ -4,15 +4,15 @@ using Microsoft.Extensions.Logging;
 namespace Granary.Log.Engines.Postgres;
 
 /// <summary>
-/// The log as a table. A group is one statement, which holds only in the term of this leader and directly behind the last record: whoever leads
-/// no more appends nothing, whatever they believe. A group whose fate is unknown is looked up before anything else is done.
+/// The log as a table. A group is one statement, which succeeds only in this leader's term and directly after the last record. So a deposed
+/// leader cannot append, even if it has not yet noticed the new term. An unknown outcome of a group is resolved before anything else is done.
 /// </summary>
 public sealed class PostgresRecordLog : IRecordLog
 {
-    // What one value can have is a gigabyte, and its text in an error twice as much.
+    // PostgreSQL limits a value to 1 GB, and its text form in an error message is twice its size.
     private const int MostRecordBytes = 256 << 20;
 
-    // Beside the time that every statement has: of a group that is large, and of a database that is slow.
+    // Extend the default statement timeout: the first for a large group, the second as the limit for a slow database.
     private const int BytesPerSecond = 4 << 20;
     private const int LongestTimeoutSeconds = 60;
 
@@ -25,17 +25,17 @@ public sealed class PostgresRecordLog : IRecordLog
     private readonly ArrayBufferWriter<byte> _record = new();
     private readonly List<byte[]> _staged = [];
 
-    // Behind those that are shown here: nobody else may show them either.
+    // Durable records that this process has not published yet, so no other member may publish them either.
     private readonly List<byte[]> _durable = [];
     private readonly CancellationTokenSource _givenUp = new();
     private PostgresSession? _session;
     private long _lastIndex;
     private long _appendedBytes;
 
-    /// <param name="database">Has the tables.</param>
-    /// <param name="leadership">Of this process, all of whose records before have been read.</param>
+    /// <param name="database">The database that holds the log.</param>
+    /// <param name="leadership">This process's term. All records of earlier terms must have been read.</param>
     /// <param name="segmentBytes">The size after which a segment of the log table is full.</param>
-    /// <param name="logger">Told of what has to be tried again.</param>
+    /// <param name="logger">Logs retries.</param>
     public PostgresRecordLog(PostgresDatabase database, PostgresLeadership leadership, Func<long> segmentBytes, ILogger logger)
     {
         _retries = new RetryLog(database, logger);
@@ -46,10 +46,10 @@ public sealed class PostgresRecordLog : IRecordLog
         Tail = new RecordTail(leadership.LastIndex);
     }
 
-    /// <summary>Bytes of records that were appended.</summary>
+    /// <summary>The total size of the appended records.</summary>
     public long AppendedBytes => Interlocked.Read(ref _appendedBytes);
 
-    /// <summary>The newest records, for those who follow.</summary>
+    /// <summary>The newest records, for followers.</summary>
     public RecordTail Tail { get; }
 
     public int MaxRecordBytes => MostRecordBytes;
@@ -102,7 +102,7 @@ public sealed class PostgresRecordLog : IRecordLog
             }
             catch (Exception exception) when (PostgresErrors.IsTransient(exception))
             {
-                // It may have been appended or not, and a backend that nobody speaks to any more may still append it.
+                // The outcome is unknown, and a backend whose connection was lost may still append the group.
                 _retries.Failed(exception);
                 Disconnect();
                 isUnknown = true;
@@ -130,10 +130,10 @@ public sealed class PostgresRecordLog : IRecordLog
 
     public void Recycle(long throughIndex)
     {
-        // Records go when a base snapshot has them: other processes begin from the table.
+        // Records are removed only when a base snapshot covers them, because other members start from the table.
     }
 
-    /// <summary>Waits for the database no longer than this.</summary>
+    /// <summary>Stops waiting for the database after the given time.</summary>
     public void GiveUpAfter(TimeSpan time) => _givenUp.CancelAfter(time);
 
     public void Close() => Disconnect();
@@ -145,10 +145,10 @@ public sealed class PostgresRecordLog : IRecordLog
         _givenUp.Dispose();
     }
 
-    /// <summary>Appends what is staged, if it has not been.</summary>
-    /// <param name="isUnknown">Whether it may have been.</param>
-    /// <param name="timeoutSeconds">How long it may take.</param>
-    /// <returns>False to try once more.</returns>
+    /// <summary>Appends the staged records, unless an earlier attempt already did.</summary>
+    /// <param name="isUnknown">Whether an earlier attempt may have appended them.</param>
+    /// <param name="timeoutSeconds">The statement timeout.</param>
+    /// <returns>False if the append must be retried.</returns>
     private bool TryAppend(bool isUnknown, int timeoutSeconds)
     {
         _session ??= _database.Connect();
@@ -164,7 +164,7 @@ public sealed class PostgresRecordLog : IRecordLog
             return true;
         }
 
-        // Another leads; or a backend from before a break in the connection was quicker.
+        // Either another process is the leader, or the backend of an earlier, broken connection appended the group first.
         if (!IsAppended(_session))
         {
             return false;
@@ -174,7 +174,7 @@ public sealed class PostgresRecordLog : IRecordLog
         return true;
     }
 
-    // That it can be read does not say that a standby has it: that a later change has got there does.
+    // A readable record is not necessarily on a standby. A later change that has reached the standby proves that it is.
     private void Vouch(PostgresSession session, int timeoutSeconds)
     {
         if ((_leadership.Heartbeat(session) with { TimeoutSeconds = timeoutSeconds }).ExecuteDurably() == 0)

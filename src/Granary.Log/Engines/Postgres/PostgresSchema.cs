@@ -3,7 +3,7 @@ using Npgsql;
 
 namespace Granary.Log.Engines.Postgres;
 
-/// <summary>Makes the tables, and brings older ones up to date.</summary>
+/// <summary>Creates the tables, and upgrades older ones.</summary>
 internal static class PostgresSchema
 {
     // These two are part of the schema: a change needs a new step.
@@ -12,10 +12,10 @@ internal static class PostgresSchema
 
     private const int TimeoutSeconds = 60;
 
-    // Any number that nobody else takes a lock by.
+    // An arbitrary advisory lock key that nothing else uses.
     private const long MigrationLock = 0x4772_616E_6172_79;
 
-    // Each step is run once, in order; their number is the version.
+    // Each step runs once, in order. The number of steps is the schema version.
     private static readonly string[] Steps =
     [
         """

@@ -5,14 +5,14 @@ using Microsoft.Extensions.Logging;
 
 namespace Granary.Log.Engines.Postgres;
 
-/// <summary>What a process does with the database before it follows the log: the tables are made, and its replica is filled.</summary>
+/// <summary>A process's start-up work before it follows the log: creating the tables and seeding its replica.</summary>
 public static partial class PostgresStart
 {
     private static readonly TimeSpan ProgressInterval = TimeSpan.FromSeconds(5);
 
-    /// <summary>Makes the tables if they are not there, as soon as the database can be reached.</summary>
+    /// <summary>Waits until the database is reachable, and creates any missing tables.</summary>
     /// <exception cref="PostgresUnusableException">The database cannot be used.</exception>
-    /// <exception cref="OperationCanceledException">Nobody waits any more.</exception>
+    /// <exception cref="OperationCanceledException">The token was canceled.</exception>
     public static PostgresDatabase Open(PostgresOptions options, ILogger logger, CancellationToken cancellationToken)
     {
         var database = new PostgresDatabase(options);
@@ -34,17 +34,20 @@ public static partial class PostgresStart
         }
     }
 
-    /// <summary>The name that the cluster of this log has, by chance: silos of another one are not taken for its own.</summary>
+    /// <summary>The random name of this log's cluster, which keeps the silos of another cluster from being mistaken for its own.</summary>
     public static string ClusterName(PostgresDatabase database, ILogger logger, CancellationToken cancellationToken) => database.WhenReachable(
         session => session.Sql($"SELECT cluster FROM {database.SiloTable}").Scalar<string>(), logger, cancellationToken);
 
-    /// <summary>Fills a store from the newest base snapshot: a new one, and one that is to begin anew. With one that was restored or imported a new log begins.</summary>
-    /// <param name="database">Has the snapshot; without one the store begins empty.</param>
-    /// <param name="store">What it has is replaced, where it begins anew.</param>
-    /// <param name="anew"><see cref="CatchUp"/> has told that the log does not go on from where the store is.</param>
-    /// <param name="logger">Is told how far it is.</param>
+    /// <summary>
+    /// Seeds a new store, or one that must start from scratch, from the newest base snapshot. A restored or imported store instead becomes the origin of a new
+    /// log.
+    /// </summary>
+    /// <param name="database">The database that holds the snapshot. Without a snapshot, the store starts empty.</param>
+    /// <param name="store">The store. Its content is replaced if it starts from scratch.</param>
+    /// <param name="anew">Whether <see cref="CatchUp"/> has reported that the log does not continue from the store's last record.</param>
+    /// <param name="logger">Logs the progress.</param>
     /// <param name="cancellationToken">A token that cancels the operation.</param>
-    /// <exception cref="PostgresUnusableException">The snapshot cannot be used, or the store is not of this log.</exception>
+    /// <exception cref="PostgresUnusableException">The snapshot cannot be used, or the store does not belong to this log.</exception>
     public static void Seed(PostgresDatabase database, IStore store, bool anew, ILogger logger, CancellationToken cancellationToken) => database.WhenReachable(
         session =>
         {
@@ -63,9 +66,9 @@ public static partial class PostgresStart
         logger,
         cancellationToken);
 
-    /// <summary>Applies all records that may be shown now.</summary>
-    /// <exception cref="PostgresBehindException">The replica is to be seeded anew.</exception>
-    /// <exception cref="PostgresUnusableException">The replica is not of this log.</exception>
+    /// <summary>Applies all records that may be published now.</summary>
+    /// <exception cref="PostgresBehindException">The replica must be seeded again.</exception>
+    /// <exception cref="PostgresUnusableException">The replica does not belong to this log.</exception>
     public static void CatchUp(PostgresDatabase database, Follower follower, ILogger logger, CancellationToken cancellationToken) => database.WhenReachable(
         session =>
         {
@@ -76,7 +79,7 @@ public static partial class PostgresStart
         logger,
         cancellationToken);
 
-    /// <summary>Applies the records of the log up to one, which is chosen by the last that is there already.</summary>
+    /// <summary>Applies the log's records up to an index that is computed from the last applied one.</summary>
     internal static void Read(PostgresSession session, PostgresDatabase database, Follower follower, Func<long, long> through) => follower.Read(
         (after, leaderId, replay) => PostgresLogReader.Replay(session, database, after, leaderId, through(after), replay));
 

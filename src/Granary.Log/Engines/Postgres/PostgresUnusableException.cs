@@ -1,4 +1,4 @@
 namespace Granary.Log.Engines.Postgres;
 
-/// <summary>The database cannot hold a log as it is set up, or holds another: to try again is of no use.</summary>
+/// <summary>The database cannot hold a log as it is configured, or holds a different log. Retrying does not help.</summary>
 public sealed class PostgresUnusableException(string message, Exception? inner = null) : Exception(message, inner);

@@ -1,24 +1,24 @@
 namespace Granary.Log.Engines.Postgres;
 
-/// <summary>The newest records of a leader's log in memory, bounded in bytes, for those who follow it. One thread adds; any number read.</summary>
+/// <summary>A size-bounded in-memory buffer of the leader's newest records, for its followers. One thread adds; any number may read.</summary>
 /// <param name="lastIndex">The record before the first one that is added.</param>
 public sealed class RecordTail(long lastIndex)
 {
     private const long MostBytes = 32 << 20;
 
-    // Of one answer to a follower: it comes again at once.
+    // Limits one response to a follower, which polls again immediately.
     private const long BytesPerRead = 4 << 20;
 
     private readonly Lock _gate = new();
 
-    // Those that are kept begin at _first; what is before goes when it is as many.
+    // The retained records start at _first. The slots before it are removed once they make up more than half of the list.
     private readonly List<byte[]?> _records = [];
     private int _first;
     private long _last = lastIndex;
     private long _bytes;
     private TaskCompletionSource _added = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
-    /// <summary>Adds records that are durable, behind those that are there.</summary>
+    /// <summary>Adds durable records after the existing ones.</summary>
     public void Add(long first, IReadOnlyList<byte[]> records)
     {
         TaskCompletionSource added;
@@ -50,7 +50,10 @@ public sealed class RecordTail(long lastIndex)
         added.TrySetResult();
     }
 
-    /// <summary>The records behind one, some of them at least: it waits a while for the first. None when there is none; null when it is not kept any more.</summary>
+    /// <summary>
+    /// Returns some or all of the records after an index, and waits up to the timeout for the first. The result is empty if there is none, and null if the next
+    /// record is no longer retained.
+    /// </summary>
     public async ValueTask<byte[][]?> Read(long after, TimeSpan patience, CancellationToken cancellationToken)
     {
         Task added;

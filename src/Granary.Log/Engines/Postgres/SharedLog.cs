@@ -8,15 +8,15 @@ using Npgsql;
 namespace Granary.Log.Engines.Postgres;
 
 /// <summary>
-/// The log as one of several processes has it: it follows, or it leads, again and again. What only a leader can do is refused while another
-/// one leads.
+/// One member's view of the log that a cluster shares. The member alternates between following and leading. Leader-only operations are
+/// rejected while it is not the leader.
 /// </summary>
 public sealed partial class SharedLog : ICommitLog, ILeadership, IReplication, ISnapshotDuty, IDisposable
 {
-    // How long what is in flight may wait for the database when the process stops.
+    // How long in-flight writes may wait for the database when the process stops.
     private static readonly TimeSpan StopPatience = TimeSpan.FromSeconds(3);
 
-    // Who takes records asks for more at once, and has an answer after a heartbeat at the latest.
+    // A follower polls again immediately, and gets a response within one heartbeat interval.
     private const int HeartbeatsOfFollower = 50;
 
     private readonly PostgresDatabase _database;
@@ -34,7 +34,7 @@ public sealed partial class SharedLog : ICommitLog, ILeadership, IReplication, I
     private volatile PostgresRecordLog? _records;
     private BaseSnapshots? _snapshots;
 
-    // In the terms of this process that are over.
+    // Bytes appended in this process's earlier terms.
     private long _appendedBytes;
     private readonly LastTime _read = new();
     private volatile string? _failure;
@@ -43,13 +43,13 @@ public sealed partial class SharedLog : ICommitLog, ILeadership, IReplication, I
     private readonly Following _following;
     private readonly HandOvers _handOvers;
 
-    /// <param name="database">Has the tables.</param>
+    /// <param name="database">The database that holds the log.</param>
     /// <param name="options">Settings.</param>
-    /// <param name="replica">Of this process.</param>
-    /// <param name="follower">Of that replica; it has all records that there were when the process was started.</param>
-    /// <param name="logOptions">Of the log while this process leads.</param>
-    /// <param name="loggers">For all parts.</param>
-    /// <param name="stopping">Ends it: the process stops.</param>
+    /// <param name="replica">This process's replica.</param>
+    /// <param name="follower">Applies records to that replica, which has all records that existed when the process started.</param>
+    /// <param name="logOptions">The options of the commit log while this process is the leader.</param>
+    /// <param name="loggers">Creates the loggers of all components.</param>
+    /// <param name="stopping">Canceled when the process stops.</param>
     public SharedLog(
         PostgresDatabase database, PostgresOptions options, Replica replica, Follower follower, CommitLogOptions logOptions, ILoggerFactory loggers, CancellationTokenSource stopping)
     {
@@ -85,10 +85,10 @@ public sealed partial class SharedLog : ICommitLog, ILeadership, IReplication, I
 
     public long AppliedIndex => _follower.AppliedIndex;
 
-    /// <summary>Whether requests can be served: there is a leader that gives signs of life, and this process has what was written before its term.</summary>
+    /// <summary>Whether requests can be served: a leader is sending heartbeats, and this process has all records from before that leader's term.</summary>
     public bool IsServing => IsServed(Leader);
 
-    /// <summary>Begins to follow, and to lead when nobody else does.</summary>
+    /// <summary>Starts following, and takes over whenever leadership is vacant.</summary>
     public void Begin(Candidate candidate)
     {
         _candidate = candidate;
@@ -109,8 +109,10 @@ public sealed partial class SharedLog : ICommitLog, ILeadership, IReplication, I
 
     public Task SetPeerUrls(PeerUrlsRecord peerUrls, Caller caller) => Leading.SetPeerUrls(peerUrls, caller);
 
-    /// <summary>Has another member lead, in order: what is in flight is finished, and that member need not wait.</summary>
-    /// <exception cref="EtcdException">This process does not lead, or the other one did not take over in time.</exception>
+    /// <summary>
+    /// Transfers leadership gracefully: in-flight writes finish, and the successor need not wait for the leader lease to expire.
+    /// </summary>
+    /// <exception cref="EtcdException">This process is not the leader, or the successor did not take over in time.</exception>
     public Task HandOver(ulong successor, CancellationToken cancellationToken) => _handOvers.Run(successor, cancellationToken);
 
     public ValueTask<Leader> Reachable(CancellationToken cancellationToken) => Leader is var leader && IsServed(leader) ? new(leader) : AwaitReachable(cancellationToken);
@@ -151,14 +153,14 @@ public sealed partial class SharedLog : ICommitLog, ILeadership, IReplication, I
 
     public bool Take(Leader leader, long first, byte[][]? records) => _following.Take(leader, first, records);
 
-    /// <summary>Follows and leads no more: what is in flight is finished, and another one may lead at once.</summary>
+    /// <summary>Stops following or leading. In-flight writes finish, and another member may take over immediately.</summary>
     public void Stop()
     {
         _stopping.Cancel();
         Interlocked.Exchange(ref _snapshots, null)?.Dispose();
         _thread?.Join();
 
-        // Who passes on what the leader sends may be at work still.
+        // The worker that delivers the leader's records may still be running.
         _follower.End();
     }
 
@@ -206,7 +208,7 @@ public sealed partial class SharedLog : ICommitLog, ILeadership, IReplication, I
                 }
                 catch (LogFailedException) when (leadership.IsDeposed)
                 {
-                    // Another one was there before the term had begun.
+                    // Another member took over before this term had started.
                 }
 
                 _follower.Begin();
@@ -214,7 +216,7 @@ public sealed partial class SharedLog : ICommitLog, ILeadership, IReplication, I
         }
         catch (Exception) when (_stopping.IsCancellationRequested)
         {
-            // The process stops, and whatever waits for the database gives up.
+            // The process is stopping, which cancels every wait for the database.
         }
         catch (Exception exception)
         {
@@ -231,10 +233,10 @@ public sealed partial class SharedLog : ICommitLog, ILeadership, IReplication, I
 
     private void Lead(PostgresLeadership leadership)
     {
-        // Whoever wins with a full disk ends, so that another one can lead: nobody else does while it waits for room.
+        // A new leader with a full disk exits, so that another member can take over. None would while it waited for disk space.
         _replica.WhenFull = null;
 
-        // What the leader before has appended since it was last looked at.
+        // Read the records that the previous leader has appended since the last poll.
         _database.WhenReachable(
             session =>
             {
@@ -253,7 +255,7 @@ public sealed partial class SharedLog : ICommitLog, ILeadership, IReplication, I
             _loggers.CreateLogger<CommitLog>());
         isOpening.Dispose();
 
-        // Whatever ends the term: what waits for the database gives up in the end.
+        // However the term ends, an append that waits for the database must time out eventually.
         using var isStopping = _stopping.Token.UnsafeRegister(static records => ((PostgresRecordLog)records!).GiveUpAfter(StopPatience), records);
         BeginTerm(leadership, records, log);
         try
@@ -263,7 +265,7 @@ public sealed partial class SharedLog : ICommitLog, ILeadership, IReplication, I
         }
         catch (OperationCanceledException)
         {
-            // The process stops.
+            // The process is stopping.
         }
 
         _leading = null;
@@ -276,7 +278,7 @@ public sealed partial class SharedLog : ICommitLog, ILeadership, IReplication, I
             throw new PostgresUnusableException(leadership.LostReason ?? failure);
         }
 
-        // At once: others wait for it.
+        // Resign immediately, because the followers are waiting.
         leadership.Dispose();
     }
 
