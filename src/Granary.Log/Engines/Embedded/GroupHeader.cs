@@ -6,8 +6,8 @@ namespace Granary.Log.Engines.Embedded;
 /// <summary>
 /// The header of a group: the records that one flush makes durable. A group is atomic: either complete or absent.
 /// <code>
-///  0 crc32c of the header, u32     8  index of the first record, u64     20 number of records, u32
-///  4 crc32c of the body, u32       16 bytes of the body, u32             24 the body: per record u32 length and payload
+/// 0 crc32c of the header, u32     8  index of the first record, u64     20 number of records, u32
+/// 4 crc32c of the body, u32       16 bytes of the body, u32             24 the body: per record u32 length and payload
 /// </code>
 /// A group starts at a multiple of 8. A group with zero records is the clean shutdown marker.
 /// <para>
