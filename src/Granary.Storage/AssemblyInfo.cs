@@ -1,4 +1,4 @@
 using System.Runtime.CompilerServices;
 
-// Calls into native libraries pass plain numbers and pointers: so nothing has to be made for them when the program runs.
+// Native calls pass only plain numbers and pointers, so no marshalling stubs have to be generated at run time.
 [assembly: DisableRuntimeMarshalling]

@@ -28,8 +28,8 @@ public sealed class BoltCursor
         _root = root;
     }
 
-    /// <param name="file">Where it is.</param>
-    /// <param name="page">A whole leaf page that stands in the value of a bucket.</param>
+    /// <param name="file">The database file.</param>
+    /// <param name="page">A complete leaf page that is stored inline in a bucket's value.</param>
     /// <param name="offset">Where the page that holds the value begins.</param>
     private BoltCursor(BoltFile file, byte[] page, long offset)
     {
@@ -55,7 +55,7 @@ public sealed class BoltCursor
     /// <summary>Where the page of the current record begins in the file.</summary>
     public long Offset => _leaf.Offset;
 
-    /// <exception cref="BoltDamagedException">A page is not what it must be.</exception>
+    /// <exception cref="BoltDamagedException">A page is malformed.</exception>
     public bool MoveNext()
     {
         if (_root != 0)

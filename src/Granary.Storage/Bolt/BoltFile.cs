@@ -4,15 +4,13 @@ using Microsoft.Win32.SafeHandles;
 
 namespace Granary.Storage.Bolt;
 
-/// <summary>
-/// Reads a bbolt database. Nothing in it is trusted: what does not fit, file, page or element, is refused with its place.
-/// </summary>
+/// <summary>Reads a bbolt database without trusting its content. An invalid file, page or element is reported with its offset.</summary>
 public sealed class BoltFile : IDisposable
 {
     // The largest record of etcd is a few MiB; a page that claims more than this is damage, not a reason to allocate.
     private const long MaxPageBytes = 512 << 20;
 
-    // etcd's pages are as large as those of the machine's memory.
+    // etcd uses the machine's memory page size.
     private const int SmallestPageBytes = 512;
     private const int LargestPageBytes = 64 << 10;
 
@@ -39,8 +37,8 @@ public sealed class BoltFile : IDisposable
     internal int PageBytes => (int)_meta.PageBytes;
 
     /// <param name="path">The file.</param>
-    /// <param name="length">How much of it is the database.</param>
-    /// <exception cref="BoltDamagedException">It is none.</exception>
+    /// <param name="length">The length of the database within the file.</param>
+    /// <exception cref="BoltDamagedException">The file is not a valid bbolt database.</exception>
     /// <exception cref="IOException">It cannot be read.</exception>
     public static BoltFile Open(string path, long length)
     {
@@ -56,7 +54,7 @@ public sealed class BoltFile : IDisposable
         }
     }
 
-    /// <summary>All top-level buckets and, should there be any, plain records beside them.</summary>
+    /// <summary>A cursor over the top-level buckets and any plain records among them.</summary>
     public BoltCursor Root() => _meta.Root.Root == 0
         ? throw Damaged(0, "the root bucket has no page")
         : new BoltCursor(this, _meta.Root.Root);
@@ -78,7 +76,7 @@ public sealed class BoltFile : IDisposable
 
     public void Dispose() => _handle.Dispose();
 
-    /// <summary>Reads a page with all that belongs to it into <paramref name="buffer"/>, which grows when it must.</summary>
+    /// <summary>Reads a page and its overflow pages into <paramref name="buffer"/>, which grows if necessary.</summary>
     internal (BoltPage Page, int Bytes) ReadPage(ulong number, ref byte[] buffer)
     {
         if (number < 2 || number >= _meta.HighWater)
@@ -123,7 +121,7 @@ public sealed class BoltFile : IDisposable
 
     private BoltMeta ReadMeta()
     {
-        // The first page says how large a page is, unless it is damaged: then the second one is looked for at every size there is.
+        // The first meta page gives the page size. If it is damaged, try every possible size to find the second one.
         string? fault = null;
         BoltMeta? best = null;
         var first = ReadMetaAt(0, ref fault);
@@ -179,7 +177,7 @@ public sealed class BoltFile : IDisposable
         return fault is null ? meta : null;
     }
 
-    /// <summary>The freelist is of no use to a reader; but one that is no freelist says that the file is not to be relied on.</summary>
+    /// <summary>A reader does not need the freelist, but a malformed one shows that the file is unreliable.</summary>
     private void CheckFreelist()
     {
         if (_meta.Freelist == BoltMeta.NoFreelist)

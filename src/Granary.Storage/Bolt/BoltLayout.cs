@@ -1,6 +1,8 @@
 namespace Granary.Storage.Bolt;
 
-/// <summary>What the first pages of a database say of those behind them: so it is known before a byte is written.</summary>
+/// <summary>
+/// What the meta pages record about the rest of a database. They come first, so it must be known before writing starts.
+/// </summary>
 /// <param name="Root">The page of the root bucket.</param>
 /// <param name="PageCount">All pages, the two meta pages included.</param>
 public readonly record struct BoltLayout(long Root, long PageCount)

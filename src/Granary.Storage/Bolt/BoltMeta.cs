@@ -3,18 +3,18 @@ using System.Buffers.Binary;
 namespace Granary.Storage.Bolt;
 
 /// <summary>
-/// One of the two pages that say where everything is; the one with the higher transaction holds, if its checksum does. Behind the page header:
+/// One of the two meta pages. The one with the higher transaction ID is current, if its checksum is valid. After the page header:
 /// <code>
 /// 0 magic, u32    8  bytes of a page, u32   16 root bucket, two u64    40 high-water mark, u64   56 FNV-1a of bytes 0 to 56, u64
 /// 4 version, u32  12 flags, u32             32 page of the freelist    48 transaction, u64
 /// </code>
-/// The high-water mark is the number of the first page that is not there.
+/// The high-water mark is the number of the first unallocated page.
 /// </summary>
 internal readonly record struct BoltMeta(uint PageBytes, BoltBucketHeader Root, ulong Freelist, ulong HighWater, ulong Transaction)
 {
     public const int Bytes = 64;
 
-    /// <summary>The freelist is not stored: whoever opens the file to write finds out which pages are free.</summary>
+    /// <summary>The freelist is not stored; a process that opens the file for writing rebuilds it.</summary>
     public const ulong NoFreelist = ulong.MaxValue;
 
     private const uint Magic = 0xED0CDAED;
@@ -34,7 +34,7 @@ internal readonly record struct BoltMeta(uint PageBytes, BoltBucketHeader Root, 
         BinaryPrimitives.WriteUInt64LittleEndian(bytes[ChecksumOffset..], Checksum(bytes[..ChecksumOffset]));
     }
 
-    /// <returns>What is wrong with it; null when it holds.</returns>
+    /// <returns>A description of the defect; null if the meta page is valid.</returns>
     public static string? Read(ReadOnlySpan<byte> bytes, out BoltMeta meta)
     {
         meta = new BoltMeta(

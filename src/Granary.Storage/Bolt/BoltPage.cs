@@ -9,7 +9,7 @@ namespace Granary.Storage.Bolt;
 /// leaf     0 flags, u32            4 pos, u32      8 bytes of the key, u32      12 bytes of the value, u32
 /// branch   0 pos, u32              4 bytes of the key, u32                      8 page below, u64
 /// </code>
-/// The elements follow the header; pos is the distance from an element to its key, behind which its value stands.
+/// The elements follow the header. pos is the offset from an element to its key, which is followed by its value.
 /// </summary>
 internal readonly record struct BoltPage(ulong Number, ushort Flags, ushort Count, uint Overflow)
 {
@@ -21,10 +21,12 @@ internal readonly record struct BoltPage(ulong Number, ushort Flags, ushort Coun
     public const ushort Meta = 0x04;
     public const ushort Freelist = 0x10;
 
-    /// <summary>Of a leaf's element: the value is a bucket, see <see cref="BoltBucketHeader"/>.</summary>
+    /// <summary>A leaf element flag: the value is a bucket, see <see cref="BoltBucketHeader"/>.</summary>
     public const uint BucketElement = 0x01;
 
-    /// <summary>A freelist with so many pages or more has this count, and the true one as its first entry.</summary>
+    /// <summary>
+    /// The count of a freelist with at least this many pages. Its real count is stored as its first entry.
+    /// </summary>
     public const ushort CountElsewhere = 0xFFFF;
 
     public static BoltPage Read(ReadOnlySpan<byte> bytes) => new(

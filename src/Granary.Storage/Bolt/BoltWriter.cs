@@ -3,24 +3,24 @@ using System.Buffers;
 namespace Granary.Storage.Bolt;
 
 /// <summary>
-/// Writes a bbolt database from its first byte to its last, in memory for a few pages. The first pages name the last ones, so the same
-/// records are added twice: to a writer without an output, which finds the <see cref="BoltLayout"/>, then to one that has it.
-/// Records of a bucket come in key order. Pages are filled; the freelist is not stored, as etcd does.
+/// Writes a bbolt database sequentially, with only a few pages in memory. The first pages refer to the last ones, so the same records are
+/// added twice: first to a writer without an output, which computes the <see cref="BoltLayout"/>, then to one that is given that layout.
+/// A bucket's records must be added in key order. Pages are filled completely. As in etcd, the freelist is not stored.
 /// </summary>
 public sealed class BoltWriter
 {
     public const int PageBytes = 4096;
 
-    // Buckets up to this size stand in the page of the bucket that holds them.
+    // Buckets up to this size are stored inline in their parent's page.
     private const int MaxInlineBytes = PageBytes / 4;
 
-    // The page of the higher transaction holds; the other one is there for the case that it is damaged.
+    // The meta page with the higher transaction ID is current; the other is the fallback if it is damaged.
     private const ulong Transaction = 2;
 
     private readonly IBufferWriter<byte>? _output;
     private readonly BoltLayout _layout;
 
-    // Finished buckets by name, with the values that stand for them.
+    // The finished buckets by name, with their values in the root bucket.
     private readonly SortedDictionary<byte[], byte[]> _buckets = new(
         Comparer<byte[]>.Create(static (x, y) => x.AsSpan().SequenceCompareTo(y)));
 
@@ -37,10 +37,10 @@ public sealed class BoltWriter
         _layout = layout;
     }
 
-    /// <summary>A writer that writes nothing but finds out where everything goes. The room it gives is to be left alone.</summary>
+    /// <summary>Creates a writer that only computes the layout. The spans that it returns must not be written to.</summary>
     public static BoltWriter ToPlan() => new(null, default);
 
-    /// <summary>A writer to <paramref name="output"/>; its first pages are written at once.</summary>
+    /// <summary>Creates a writer to <paramref name="output"/>, and writes the meta pages immediately.</summary>
     public static BoltWriter To(IBufferWriter<byte> output, BoltLayout layout)
     {
         var writer = new BoltWriter(output, layout);
@@ -66,8 +66,8 @@ public sealed class BoltWriter
     }
 
     /// <summary>
-    /// Adds a record behind all others of its bucket. Returns the room for its key and, right behind it, its value: to be filled at once.
-    /// Empty when planning.
+    /// Appends a record to the current bucket. Returns a span for the key followed by the value, which the caller must fill immediately.
+    /// The span is empty when planning.
     /// </summary>
     public Span<byte> Add(int keyBytes, int valueBytes) => Add(0, keyBytes, valueBytes, 0);
 
@@ -102,8 +102,8 @@ public sealed class BoltWriter
         _name = null;
     }
 
-    /// <summary>Writes what holds the buckets, the end of the database.</summary>
-    /// <exception cref="InvalidOperationException">What was added is not what the layout was planned for.</exception>
+    /// <summary>Writes the root bucket, which ends the database.</summary>
+    /// <exception cref="InvalidOperationException">The records do not match the planned layout.</exception>
     public BoltLayout Complete()
     {
         _height = 1;
@@ -130,7 +130,7 @@ public sealed class BoltWriter
         return node.Add(keyBytes, valueBytes, page, withBytes: _output is not null);
     }
 
-    /// <summary>Writes the unfinished page of a level, and tells the level above of it.</summary>
+    /// <summary>Writes the unfinished page of a level, and adds a branch element for it to the level above.</summary>
     private void Flush(int level)
     {
         var node = _levels[level];
@@ -238,7 +238,7 @@ public sealed class BoltWriter
 
             if (_data.Length < DataBytes)
             {
-                // Only a record that has a page of its own is larger than one: there is nothing to keep.
+                // Only a record on a page of its own exceeds the page size, so there is no earlier data to copy.
                 _data = new byte[DataBytes];
             }
 

@@ -3,7 +3,7 @@ using System.Numerics;
 
 namespace Granary.Storage.Checksums;
 
-/// <summary>CRC-32C (Castagnoli) by the processor's own instruction.</summary>
+/// <summary>CRC-32C (Castagnoli), using the CPU's CRC instruction.</summary>
 public static class Crc32C
 {
     /// <summary>The checksum of the bytes.</summary>

@@ -4,7 +4,9 @@ using Granary.Storage.Snapshots.Ordering;
 
 namespace Granary.Storage.Snapshots;
 
-/// <summary>Changes of some revisions that follow each other, on their way into a store. One thread adds; when it is done they are read.</summary>
+/// <summary>
+/// Buffers the changes of consecutive revisions until they are loaded into a store. One thread adds them; they are read after it has finished.
+/// </summary>
 public sealed class ChangeSpool : IDisposable
 {
     private const int WriteBufferBytes = 64 << 10;
@@ -17,10 +19,10 @@ public sealed class ChangeSpool : IDisposable
 
     internal long Length => _spool.Length;
 
-    /// <summary>Takes a change, in order of revision and then of <paramref name="sub"/>.</summary>
-    /// <param name="change">As a watch tells it.</param>
-    /// <param name="sub">Which one of its revision it is, from 0.</param>
-    /// <exception cref="IOException">There is no more room.</exception>
+    /// <summary>Adds a change. Changes must be ordered by revision, then by <paramref name="sub"/>.</summary>
+    /// <param name="change">The watch event.</param>
+    /// <param name="sub">Its zero-based index within its revision.</param>
+    /// <exception cref="IOException">There is not enough disk space.</exception>
     public void Add(Event change, int sub)
     {
         var isDelete = change.Type == Event.Types.EventType.Delete;
@@ -41,7 +43,7 @@ public sealed class ChangeSpool : IDisposable
 
     internal delegate void Taker(RevisionKey revision, in KeyValueWire pair);
 
-    /// <summary>Hands on all changes up to a revision.</summary>
+    /// <summary>Passes all changes up to a revision to a callback.</summary>
     internal void Read(long lastRevision, Taker take)
     {
         var changes = new SpoolReader(_spool, 0, _spool.Length, ReadBufferBytes);

@@ -6,8 +6,8 @@ using Granary.Storage.Stores;
 namespace Granary.Storage.Snapshots;
 
 /// <summary>
-/// Fills an empty store with what a running server tells: its pairs as of one revision, by key, and every change since, by revision. Both may
-/// come at once: pairs go into the store, from one thread, changes into temporary files until the pairs are there.
+/// Fills an empty store with data from a running server: its key-values at one revision, in key order, and every later change, in revision order. Both may
+/// arrive concurrently. One thread writes the key-values to the store, and the changes are spooled to temporary files until all key-values are stored.
 /// </summary>
 public sealed class CopyLoad : IDisposable
 {
@@ -15,20 +15,20 @@ public sealed class CopyLoad : IDisposable
     private readonly TemporarySpace _space;
     private readonly List<ChangeSpool> _changes = [];
 
-    // From which key on pairs are of which revision, by key.
+    // The first key of each key interval and the revision at which that interval was read, in key order.
     private readonly List<(byte[] First, long Revision)> _bases = [];
 
     /// <param name="store">An empty store.</param>
-    /// <param name="space">Where temporary files may be, as large as all changes.</param>
+    /// <param name="space">The location for temporary files, which become as large as all changes.</param>
     public CopyLoad(IStore store, TemporarySpace space)
     {
         _filler = new StoreFiller(store, leasesComeLast: true);
         _space = space;
     }
 
-    /// <summary>Of the keys from here on, pairs are told as of this revision, and changes count from it on.</summary>
-    /// <param name="first">A greater key than any that was told; empty at first.</param>
-    /// <param name="revision">Not less than before; -1 when there are no pairs, since every change is told.</param>
+    /// <summary>Starts a key interval whose key-values are read at a revision. Changes to its keys apply from that revision on.</summary>
+    /// <param name="first">The first key, greater than every key added so far; empty for the first interval.</param>
+    /// <param name="revision">Not less than the previous one; -1 if there are no key-values because every change will be added.</param>
     public void BeginPairs(ByteString first, long revision) => _bases.Add((first.ToByteArray(), revision));
 
     public void AddPair(KeyValue pair)
@@ -40,7 +40,7 @@ public sealed class CopyLoad : IDisposable
         }
     }
 
-    /// <summary>Where changes go that follow all those for which this was called before.</summary>
+    /// <summary>Creates a spool for changes that come after those of all earlier spools.</summary>
     public ChangeSpool BeginChanges()
     {
         var changes = new ChangeSpool(_space);
@@ -49,11 +49,11 @@ public sealed class CopyLoad : IDisposable
     }
 
     /// <summary>Loads the changes and makes it all durable.</summary>
-    /// <param name="revision">The last one that is to be in the store: all changes up to it were told.</param>
+    /// <param name="revision">The last revision to load. All changes up to it must have been added.</param>
     /// <param name="leases">Time to live in seconds by id, of all leases there are at that revision.</param>
-    /// <param name="alarms">Alarms that are up.</param>
-    /// <param name="authRevision">The revision of users and roles, though there are none.</param>
-    /// <param name="begin">Begins to show progress, of so many bytes.</param>
+    /// <param name="alarms">The active alarms.</param>
+    /// <param name="authRevision">The auth revision, although the copy has no users or roles.</param>
+    /// <param name="begin">Starts a progress report for the given number of bytes.</param>
     /// <param name="cancellationToken">A token that cancels the operation; the store stays unfinished.</param>
     public RestoredCounts Complete(
         long revision,
@@ -70,7 +70,7 @@ public sealed class CopyLoad : IDisposable
             _filler.AddLease(id, ttl);
         }
 
-        // Where keys were told as of several revisions, the last of them is the first at which all can be read.
+        // If keys were read at several revisions, the last one is the earliest at which all keys are readable.
         var compacted = _bases[^1].Revision;
         _filler.Complete(isAuthEnabled: false, authRevision, ReplicaState.Initial with { Revision = revision, CompactedRevision = compacted, Alarms = [.. alarms] });
         return new RestoredCounts(revision, compacted, _filler.Records, leases.Count, 0, 0, IsAuthEnabled: false, alarms.Count, _filler.Gaps);

@@ -9,7 +9,7 @@ internal sealed class PageBuffer : IBufferWriter<byte>
 
     public int Length { get; private set; }
 
-    /// <summary>Hands over what was written and goes on with the memory that it is given.</summary>
+    /// <summary>Swaps buffers with the caller, and returns the number of bytes that were written.</summary>
     public int Exchange(ref byte[] buffer)
     {
         (_bytes, buffer) = (buffer, _bytes);

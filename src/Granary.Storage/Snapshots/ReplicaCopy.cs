@@ -5,8 +5,8 @@ using ZstdSharp;
 namespace Granary.Storage.Snapshots;
 
 /// <summary>
-/// The whole state of a replica in compressed chunks, for another process to begin from: what the store has, family by family, whatever kind of
-/// store it is. The last chunk is what the store is as a whole; without it nobody opens the copy.
+/// The whole state of a replica as compressed chunks, from which another process can start. The chunks hold the store's entries family by
+/// family, for any kind of store. The last chunk holds the store-wide state; without it the copy cannot be opened.
 /// </summary>
 public static class ReplicaCopy
 {
@@ -21,14 +21,14 @@ public static class ReplicaCopy
     /// <summary>The state that a snapshot of a store holds.</summary>
     public static ReplicaState StateOf(IStoreSnapshot snapshot) => ReplicaState.Load(snapshot);
 
-    /// <summary>The state that a store holds; null when it was begun to be filled, and not finished.</summary>
+    /// <summary>The state that a store holds; null if filling it was started but not finished.</summary>
     public static ReplicaState? StateOf(IStore store)
     {
         using var snapshot = store.Snapshot();
         return ReplicaState.IsUnfinished(snapshot) ? null : ReplicaState.Load(snapshot);
     }
 
-    /// <summary>The chunks of a state, read as they are asked for.</summary>
+    /// <summary>The chunks of a state, read lazily.</summary>
     public static IEnumerable<byte[]> Chunks(IStoreSnapshot snapshot)
     {
         using var compressor = new Compressor(Level);
@@ -61,8 +61,8 @@ public static class ReplicaCopy
         yield return compressor.Wrap(chunk.Written).ToArray();
     }
 
-    /// <summary>Makes a store what the chunks say, or an empty one if there are none; whatever was in it is gone.</summary>
-    /// <exception cref="InvalidDataException">They are no chunks.</exception>
+    /// <summary>Replaces the whole content of a store with that of the chunks. With no chunks, the store becomes empty.</summary>
+    /// <exception cref="InvalidDataException">A chunk is malformed.</exception>
     public static void Fill(IStore store, IEnumerable<byte[]> chunks)
     {
         using var batch = store.CreateBatch();
@@ -75,7 +75,7 @@ public static class ReplicaCopy
         store.Write(batch);
         store.Flush();
 
-        // The last one only when all before it are on stable storage.
+        // Write the last chunk only after all earlier ones are on stable storage.
         byte[]? last = null;
         using var decompressor = new Decompressor();
         foreach (var chunk in chunks)
@@ -95,7 +95,7 @@ public static class ReplicaCopy
         store.Flush();
     }
 
-    /// <summary>Notes whose state a store holds that is of no record yet.</summary>
+    /// <summary>Records the leader ID in a store that has not applied any log record yet.</summary>
     public static void SetLeader(IStore store, ulong leaderId)
     {
         using var batch = store.CreateBatch();

@@ -2,7 +2,9 @@ using System.Buffers.Binary;
 
 namespace Granary.Storage.Snapshots;
 
-/// <summary>A key of etcd's <c>key</c> bucket: main revision, <c>_</c>, sub revision, both eight bytes big-endian, and <c>t</c> behind a delete.</summary>
+/// <summary>
+/// A key of etcd's <c>key</c> bucket: main revision, <c>_</c>, sub-revision, both eight bytes big-endian, and a trailing <c>t</c> for a delete.
+/// </summary>
 internal readonly record struct RevisionKey(long Main, long Sub, bool IsTombstone)
 {
     public const int Bytes = 17;

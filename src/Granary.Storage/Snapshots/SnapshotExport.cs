@@ -9,15 +9,15 @@ using Granary.Storage.Snapshots.Ordering;
 namespace Granary.Storage.Snapshots;
 
 /// <summary>
-/// One state of a replica as a database of etcd, read from its first byte to its last. Everything was gathered when it was made:
-/// it holds no state of the replica, only temporary files and a few MiB.
+/// One state of a replica as an etcd database, read sequentially. All data is collected when the export is created, so it pins no
+/// replica state and holds only temporary files and a few MiB.
 /// </summary>
 public sealed class SnapshotExport : IDisposable
 {
-    /// <summary>What the names of its temporary files look like, should a crash leave one.</summary>
+    /// <summary>The name pattern of its temporary files, in case a crash leaves one behind.</summary>
     public const string TemporaryFiles = Spool.FilePattern;
 
-    // etcd 3.5 starts with it, and later ones take it for one that 3.5 has made, which they can.
+    // etcd 3.5 starts with this version, and later releases accept the file as one written by 3.5.
     private static readonly byte[] ClusterVersion = "3.5.0"u8.ToArray();
 
     private const int LeaseSpoolBytes = 256 << 10;
@@ -52,10 +52,10 @@ public sealed class SnapshotExport : IDisposable
     public long Revision => _state.Revision;
 
     /// <param name="view">The state; not needed any more when this returns.</param>
-    /// <param name="member">Who is named as the member.</param>
+    /// <param name="member">The member to record in the snapshot.</param>
     /// <param name="space">Where temporary files may be, as large as the data.</param>
     /// <param name="cancellationToken">A token that cancels the operation.</param>
-    /// <exception cref="InvalidDataException">The state contradicts itself.</exception>
+    /// <exception cref="InvalidDataException">The state is inconsistent.</exception>
     public static Task<SnapshotExport> Gather(
         ReplicaView view, SnapshotMember member, TemporarySpace space, CancellationToken cancellationToken) =>
         Gather(view, member, space, OrderingMemory.Default, cancellationToken);
@@ -78,9 +78,12 @@ public sealed class SnapshotExport : IDisposable
         }
     }
 
-    /// <summary>Gives the next <paramref name="minBytes"/> or a little more, less at the end; returns how many, and then 0.</summary>
+    /// <summary>
+    /// Reads the next <paramref name="minBytes"/> or slightly more, or fewer at the end. Returns the number of bytes; 0 when none
+    /// remain.
+    /// </summary>
     /// <param name="buffer">Exchanged for one with these bytes.</param>
-    /// <param name="minBytes">How many there should be.</param>
+    /// <param name="minBytes">The minimum number of bytes to read.</param>
     public int Read(ref byte[] buffer, int minBytes)
     {
         _steps ??= Steps(BoltWriter.To(_pages, Layout), withData: true).GetEnumerator();

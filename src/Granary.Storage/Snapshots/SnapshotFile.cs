@@ -10,7 +10,7 @@ public sealed class SnapshotFile : IDisposable
 {
     private const int HashBytes = 32;
 
-    // The database is a multiple of it.
+    // The size of the database is a multiple of this.
     private const int SectorBytes = 512;
 
     private readonly BoltFile _database;
@@ -25,7 +25,7 @@ public sealed class SnapshotFile : IDisposable
 
     public string Path => _database.Path;
 
-    /// <summary>Whether a SHA-256 stands at its end.</summary>
+    /// <summary>Whether the file ends with a SHA-256.</summary>
     public bool HasHash { get; }
 
     /// <summary>Bytes of the database.</summary>
@@ -61,7 +61,7 @@ public sealed class SnapshotFile : IDisposable
 
     /// <summary>Reads the whole file and compares its SHA-256 with the one at its end.</summary>
     /// <param name="path">The file.</param>
-    /// <param name="progress">Told of the bytes that were read since it was told last.</param>
+    /// <param name="progress">Called with the number of bytes read since the previous call.</param>
     /// <param name="cancellationToken">A token that cancels the operation.</param>
     /// <exception cref="SnapshotRefusedException">It does not match, or there is none.</exception>
     public static void VerifyHash(string path, Action<long>? progress, CancellationToken cancellationToken)

@@ -10,7 +10,7 @@ namespace Granary.Storage.Snapshots;
 /// <summary>Fills an empty store with what a snapshot holds.</summary>
 public sealed class SnapshotLoad
 {
-    // As many writes as there ever will be still have a revision.
+    // Leaves enough revisions for all future writes.
     private const long MaxRevision = long.MaxValue / 2;
 
     private readonly SnapshotFile _source;
@@ -24,12 +24,12 @@ public sealed class SnapshotLoad
 
     /// <param name="source">What to load.</param>
     /// <param name="store">An empty store.</param>
-    /// <param name="bump">How much greater than the source's the revision is to be; unless it is 0 everything before is compacted.</param>
+    /// <param name="bump">The amount to add to the source's revision. If it is not 0, all earlier revisions are compacted.</param>
     /// <param name="authOff">Whether authentication is off from now on, though it is on in the source.</param>
-    /// <param name="progress">Told of the bytes of records loaded since it was told last.</param>
+    /// <param name="progress">Called with the bytes of records loaded since the previous call.</param>
     /// <param name="cancellationToken">A token that cancels the operation; the store stays unfinished.</param>
-    /// <exception cref="BoltDamagedException">The file is not what it must be.</exception>
-    /// <exception cref="SnapshotRefusedException">There is no revision so great.</exception>
+    /// <exception cref="BoltDamagedException">The file is malformed.</exception>
+    /// <exception cref="SnapshotRefusedException">The revision would be too large.</exception>
     public static RestoredCounts Run(SnapshotFile source, IStore store, ulong bump, bool authOff, Action<long>? progress, CancellationToken cancellationToken)
     {
         using var filler = new StoreFiller(store);
@@ -45,7 +45,7 @@ public sealed class SnapshotLoad
         var isAuthEnabled = _source.IsAuthEnabled && !authOff;
         var alarms = ReadAlarms();
 
-        // What was at the end may all be compacted away.
+        // Compaction may have removed all records of the last revisions.
         var revision = Math.Max(1, Math.Max(lastRevision, _source.CompactedRevision));
         var compacted = _source.CompactedRevision;
         if (revision > MaxRevision)
@@ -55,7 +55,7 @@ public sealed class SnapshotLoad
 
         if (bump > 0)
         {
-            // What can't be read any more is removed by the server, as after any compaction.
+            // The server removes the unreadable history, as after any compaction.
             compacted = revision = bump <= (ulong)(MaxRevision - revision)
                 ? revision + (long)bump
                 : throw new SnapshotRefusedException($"the revision {revision} cannot be increased by {bump}");
@@ -104,7 +104,7 @@ public sealed class SnapshotLoad
         return count;
     }
 
-    // As etcd's restore does, all of them, though the members that raised them are no more: each stays up until it is disarmed.
+    // Like etcd's restore, keep all alarms, although the members that raised them no longer exist. Each stays active until it is disarmed.
     private List<AlarmMember> ReadAlarms()
     {
         var alarms = new List<AlarmMember>();
@@ -131,7 +131,7 @@ public sealed class SnapshotLoad
 
             if (bucket.Value.IsEmpty && !revision.IsTombstone)
             {
-                // etcdutl leaves it where it has made a revision greater: it is of no key.
+                // etcdutl writes this record when it bumps the revision. It belongs to no key.
                 last = revision.Main;
                 continue;
             }
@@ -169,7 +169,7 @@ public sealed class SnapshotLoad
         }
     }
 
-    // Only a pair of version 1 has nothing before it: the restore relies on that.
+    // The restore relies on this invariant: only version 1 of a key has no predecessor.
     private static bool IsOf(long revision, in KeyValueWire pair) =>
         pair.ModRevision == revision && pair.Version > 0 && pair.CreateRevision > 0 && pair.CreateRevision <= revision
         && pair.Version == 1 == (pair.CreateRevision == revision);

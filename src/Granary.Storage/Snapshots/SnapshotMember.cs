@@ -2,7 +2,7 @@ using System.Text.Json;
 
 namespace Granary.Storage.Snapshots;
 
-/// <summary>The member that a snapshot names, which whoever restores it replaces by itself.</summary>
+/// <summary>The member that is recorded in a snapshot. The member that restores the snapshot replaces it.</summary>
 public sealed record SnapshotMember(ulong Id, string Name, IReadOnlyList<string> PeerUrls, IReadOnlyList<string> ClientUrls)
 {
     internal byte[] ToJson()

@@ -3,7 +3,7 @@ using Granary.Storage.Checksums;
 
 namespace Granary.Storage.Snapshots;
 
-/// <summary>What a snapshot holds, in etcdutl's figures.</summary>
+/// <summary>The statistics of a snapshot, as etcdutl reports them.</summary>
 /// <param name="Hash">CRC-32C of all buckets: the same for the same content, and etcdutl's.</param>
 /// <param name="Revision">The newest revision of a key, 0 when there is none.</param>
 /// <param name="TotalKeys">Records of all buckets.</param>
@@ -12,9 +12,9 @@ namespace Granary.Storage.Snapshots;
 public sealed record SnapshotStatus(uint Hash, long Revision, long TotalKeys, long TotalSizeBytes, string StorageVersion)
 {
     /// <param name="file">The snapshot.</param>
-    /// <param name="progress">Told of the bytes of records read since it was told last.</param>
+    /// <param name="progress">Called with the bytes of records read since the previous call.</param>
     /// <param name="cancellationToken">A token that cancels the operation.</param>
-    /// <exception cref="BoltDamagedException">It is not what it must be.</exception>
+    /// <exception cref="BoltDamagedException">The file is malformed.</exception>
     public static SnapshotStatus Read(SnapshotFile file, Action<long>? progress, CancellationToken cancellationToken)
     {
         var hash = 0u;

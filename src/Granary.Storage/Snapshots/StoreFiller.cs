@@ -5,15 +5,16 @@ using Granary.Storage.Stores;
 namespace Granary.Storage.Snapshots;
 
 /// <summary>
-/// Fills an empty store with the state of a replica before its first log record, so that whoever opens it founds a new cluster on it. Until
-/// the last write the store says of itself that it is unfinished, and no replica takes it.
+/// Fills an empty store. With the state of a replica before its first log record, the server that opens the store founds a new cluster. Until the last
+/// write, the store is marked as unfinished and no replica can open it.
 /// </summary>
 internal sealed class StoreFiller : IDisposable
 {
     private const int MaxBatchRecords = 1024;
     private const int MaxBatchBytes = 1 << 20;
 
-    // Nobody knows the sub-revisions of pairs that come without their event, and no two of one revision may have the same. No txn has so many changes.
+    // The first synthetic sub-revision for versions that arrive without their event. Their real sub-revisions are unknown, but they must be unique
+    // within a revision. No txn has this many changes.
     private const int PairsAlone = 1 << 30;
 
     private readonly IStore _store;
@@ -22,18 +23,18 @@ internal sealed class StoreFiller : IDisposable
     private readonly ByteWriter _key = new();
     private readonly ByteWriter _value = new();
 
-    // What the batch makes of keys, stored form; null is deleted.
+    // The entries that the current batch writes, in stored form; null for a deleted key.
     private readonly Dictionary<byte[], byte[]?> _pending = new(KeyEquality.Instance);
     private readonly Dictionary<byte[], byte[]?>.AlternateLookup<ReadOnlySpan<byte>> _pendingByKey;
     private readonly HashSet<long> _leases = [];
     private readonly bool _leasesComeLast;
     private int _pairsAlone;
 
-    // All batches that were written, for looking up; made when needed.
+    // A snapshot of the batches written so far, for lookups; created on demand.
     private IStoreSnapshot? _written;
 
     /// <param name="store">An empty store.</param>
-    /// <param name="leasesComeLast">Whether leases are added behind what names them; else they are added first.</param>
+    /// <param name="leasesComeLast">Whether leases are added after the keys that refer to them, instead of before.</param>
     public StoreFiller(IStore store, bool leasesComeLast = false)
     {
         _store = store;
@@ -51,13 +52,13 @@ internal sealed class StoreFiller : IDisposable
     /// <summary>Records added.</summary>
     public long Records { get; private set; }
 
-    /// <summary>Changes whose pair before them should be there and is not.</summary>
+    /// <summary>The number of changes whose previous version is missing.</summary>
     public long Gaps { get; private set; }
 
     /// <summary>Bytes of the records that wait for <see cref="Write"/>.</summary>
     public long WaitingBytes { get; private set; }
 
-    /// <summary>Whether so much waits that <see cref="Write"/> should be called.</summary>
+    /// <summary>Whether enough is buffered that <see cref="Write"/> should be called.</summary>
     public bool IsFull => WaitingBytes >= MaxBatchBytes || _pending.Count >= MaxBatchRecords;
 
     public void AddLease(long id, long ttlSeconds)
@@ -73,13 +74,13 @@ internal sealed class StoreFiller : IDisposable
     /// <summary>A user or a role, as etcd stores it.</summary>
     public void AddAuth(byte kind, ReadOnlySpan<byte> name, ReadOnlySpan<byte> message) => AuthRecords.Put(_batch, kind, name, message);
 
-    /// <summary>A change of a key, in the order of revisions at least among those of one key.</summary>
-    /// <param name="revision">Its place.</param>
-    /// <param name="pair">What was put; of a delete only the key.</param>
-    /// <param name="compacted">The revision at which what can be read of this key begins.</param>
+    /// <summary>Adds a change. The changes of each key must be added in revision order.</summary>
+    /// <param name="revision">Its revision and sub-revision.</param>
+    /// <param name="pair">The key-value that was put; only the key for a delete.</param>
+    /// <param name="compacted">The oldest readable revision of this key.</param>
     public void AddChange(RevisionKey revision, in KeyValueWire pair, long compacted)
     {
-        // A key that is new has nothing before it; most keys of most databases are looked up nowhere.
+        // A new key has no previous version, so most keys of most databases need no lookup.
         var previous = revision.IsTombstone || pair.Version > 1 ? Find(pair.Key) : null;
         long previousModRevision = 0;
         long previousLease = 0;
@@ -116,7 +117,7 @@ internal sealed class StoreFiller : IDisposable
         Added(revision.Length, pair);
     }
 
-    /// <summary>A pair of the state that all changes of its key follow: there is no event of it.</summary>
+    /// <summary>Adds a version of the base state, which has no event and precedes all changes of its key.</summary>
     public void AddPair(in KeyValueWire pair)
     {
         var key = pair.Key.ToArray();
@@ -125,7 +126,7 @@ internal sealed class StoreFiller : IDisposable
         Added(RevisionKey.Bytes, pair);
     }
 
-    /// <summary>Writes all that waits.</summary>
+    /// <summary>Writes the buffered records.</summary>
     public void Write()
     {
         _written?.Dispose();
@@ -135,10 +136,10 @@ internal sealed class StoreFiller : IDisposable
         WaitingBytes = 0;
     }
 
-    /// <summary>Writes the rest and makes it all durable: a store that a replica takes.</summary>
+    /// <summary>Writes the remaining records and makes everything durable, so that a replica can open the store.</summary>
     /// <param name="isAuthEnabled">Whether authentication is on.</param>
     /// <param name="authRevision">The revision of users and roles.</param>
-    /// <param name="state">What else there is to know.</param>
+    /// <param name="state">The rest of the replica's state.</param>
     public void Complete(bool isAuthEnabled, ulong authRevision, ReplicaState state)
     {
         AuthRecords.PutState(_batch, isAuthEnabled, authRevision, enabledAt: isAuthEnabled ? authRevision : 0);
@@ -192,8 +193,8 @@ internal sealed class StoreFiller : IDisposable
         return _written.Read(Family.Latest, key, 0, static (value, _) => value.ToArray());
     }
 
-    // A key may name a lease that is not there. It is attached all the same, as it is in etcd from the next start on after a lease of that id
-    // was granted: what a lease deletes is what names it.
+    // A key may refer to a lease that does not exist, and is still attached. etcd does the same at its next start after a lease with that ID is
+    // granted: revoking a lease deletes the keys that refer to it.
     private void Attach(ReadOnlySpan<byte> key, long before, long now)
     {
         if (before == now)

@@ -8,8 +8,8 @@ using Granary.Storage.Stores;
 namespace Granary.Storage.Snapshots.Ordering;
 
 /// <summary>
-/// Gathers what only the events tell: the deletes, and the pairs that were superseded behind the compacted revision. Of the compacted revision itself only the last
-/// change of each key counts.
+/// Collects what a scan of the current versions misses: the deletes, and the versions that were superseded after the compacted revision. For the compacted
+/// revision itself, only the last change of each key counts.
 /// </summary>
 internal sealed class EventScan(TemporarySpace space, int spoolBytes) : IDisposable
 {
@@ -21,7 +21,7 @@ internal sealed class EventScan(TemporarySpace space, int spoolBytes) : IDisposa
 
     public IReadOnlyList<SortedRun> Runs => _superseded.Runs;
 
-    // A loop of its own: it is to be compiled as such, not when it has been called often.
+    // A long loop in a method that is rarely called: optimize it immediately, without tiered compilation.
     [MethodImpl(MethodImplOptions.AggressiveOptimization)]
     public void Run(IStoreSnapshot snapshot, long compactedRevision, int runBytes, CancellationToken cancellationToken)
     {
@@ -73,8 +73,8 @@ internal sealed class EventScan(TemporarySpace space, int spoolBytes) : IDisposa
     }
 
     /// <summary>
-    /// A key may be put and deleted in one txn, though each at most once: then the later of the two is what there was. Puts are few; so
-    /// their keys are read first, then it is decided with these at hand which deletes count.
+    /// A txn may both put and delete a key, each at most once, and the later change wins. Puts are few, so their keys are read first and then used to determine
+    /// which deletes count.
     /// </summary>
     private void ScanCompacted(IStoreSnapshot snapshot, long revision)
     {
@@ -104,7 +104,7 @@ internal sealed class EventScan(TemporarySpace space, int spoolBytes) : IDisposa
         }
     }
 
-    /// <summary>Adds the superseded pairs that the events do not have; returns their number.</summary>
+    /// <summary>Adds the superseded versions that are stored in history instead of in the events, and returns their number.</summary>
     private long AddFromHistory(IStoreSnapshot snapshot, long compactedRevision, CancellationToken cancellationToken)
     {
         long added = 0;

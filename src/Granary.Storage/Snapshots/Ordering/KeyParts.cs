@@ -2,7 +2,7 @@ using Granary.Storage.Stores;
 
 namespace Granary.Storage.Snapshots.Ordering;
 
-/// <summary>Cuts all keys into parts whose newest pairs take about as long to read.</summary>
+/// <summary>Splits the keyspace into parts whose current versions take about equally long to read.</summary>
 internal static class KeyParts
 {
     /// <summary>The keys at which the parts after the first begin, ascending: fewer than <paramref name="parts"/>, none in a small store.</summary>

@@ -4,14 +4,14 @@ using Granary.Storage.Stores;
 
 namespace Granary.Storage.Snapshots.Ordering;
 
-/// <summary>Gathers the newest pairs of one part of the keys.</summary>
+/// <summary>Collects the current versions of one part of the keyspace.</summary>
 internal sealed class LatestScan(TemporarySpace space, int spoolBytes) : IDisposable
 {
     private readonly PairSorter _pairs = new(space, spoolBytes);
 
     public IReadOnlyList<SortedRun> Runs => _pairs.Runs;
 
-    // A loop of its own: it is to be compiled as such, not when it has been called often.
+    // A long loop in a method that is rarely called: optimize it immediately, without tiered compilation.
     [MethodImpl(MethodImplOptions.AggressiveOptimization)]
     public void Run(IStoreSnapshot snapshot, byte[] start, byte[]? end, int runBytes, CancellationToken cancellationToken)
     {

@@ -3,8 +3,8 @@ using Granary.Storage.Stores;
 namespace Granary.Storage.Snapshots.Ordering;
 
 /// <summary>
-/// All records of one state, sorted by revision and sub-revision, in bounded memory: pairs are sorted in runs while the store is read, the newest in key order,
-/// then the runs are merged.
+/// All records of one state, sorted by revision and sub-revision in bounded memory. Versions are sorted into runs while the store is scanned (the current ones
+/// in key order), and the runs are then merged.
 /// </summary>
 internal sealed class OrderedRecords : IDisposable
 {
@@ -20,7 +20,7 @@ internal sealed class OrderedRecords : IDisposable
     }
 
     /// <param name="snapshot">The state; no longer needed afterwards.</param>
-    /// <param name="compactedRevision">What cannot be read there or later is left out.</param>
+    /// <param name="compactedRevision">Versions that are not readable at this revision or later are omitted.</param>
     /// <param name="space">Where temporary files may be.</param>
     /// <param name="memory">How much memory to take.</param>
     /// <param name="cancellationToken">A token that cancels the operation.</param>
@@ -40,7 +40,7 @@ internal sealed class OrderedRecords : IDisposable
         }
     }
 
-    /// <summary>A pass over all records; without data only their places and sizes.</summary>
+    /// <summary>Starts a pass over all records. Without data, it yields only their revisions and sizes.</summary>
     public RecordCursor Read(bool withData) =>
         new(new RunMerge([.. _parts.SelectMany(static part => part.Runs), .. _events.Runs], withData, _memory.MergeBytes), _events.ReadTombstones(), withData);
 
@@ -50,7 +50,9 @@ internal sealed class OrderedRecords : IDisposable
         _events.Dispose();
     }
 
-    /// <summary>Reads events and the parts of the keys, all at once. Nobody reads the snapshot any more when this ends, however it does.</summary>
+    /// <summary>
+    /// Scans the events and the parts of the keyspace concurrently. No scan is still using the snapshot when this completes, even on failure.
+    /// </summary>
     private async Task Scan(IStoreSnapshot snapshot, long compactedRevision, TemporarySpace space, CancellationToken cancellationToken)
     {
         using var failed = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
@@ -67,7 +69,7 @@ internal sealed class OrderedRecords : IDisposable
 
         try
         {
-            // The first to fail is the one to tell of; the others are canceled by it.
+            // Report the first failure, which cancels the other scans.
             await foreach (var scan in Task.WhenEach(scans))
             {
                 await scan;
@@ -79,7 +81,7 @@ internal sealed class OrderedRecords : IDisposable
             await Task.WhenAll(scans).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
 
-        // Not canceled before it has begun: each is waited for.
+        // The token does not prevent a task from starting, so every scan runs and is awaited.
         static Task Start(Action scan) => Task.Run(scan, CancellationToken.None);
     }
 }

@@ -2,7 +2,9 @@ using Granary.Storage.Replicas;
 
 namespace Granary.Storage.Snapshots.Ordering;
 
-/// <summary>Takes pairs in any order and keeps them in runs that are sorted by revision and sub-revision.</summary>
+/// <summary>
+/// Accepts versions in any order, and stores them in runs that are sorted by revision and sub-revision.
+/// </summary>
 internal sealed class PairSorter(TemporarySpace space, int spoolBytes) : IDisposable
 {
     private readonly Spool _data = new(space, spoolBytes);
@@ -15,7 +17,7 @@ internal sealed class PairSorter(TemporarySpace space, int spoolBytes) : IDispos
     public void Begin(int runBytes) => _buffer = new RunBuffer(runBytes);
 
     /// <param name="key">The key.</param>
-    /// <param name="stored">The pair as <see cref="PairCodec"/> stores it.</param>
+    /// <param name="stored">The version in the encoding of <see cref="PairCodec"/>.</param>
     public void Add(ReadOnlySpan<byte> key, ReadOnlySpan<byte> stored)
     {
         var pair = KeyValueWire.FromStored(key, stored, out var sub);
@@ -28,7 +30,7 @@ internal sealed class PairSorter(TemporarySpace space, int spoolBytes) : IDispos
         pair.Write(_buffer.Add(pair.ModRevision, sub, bytes));
     }
 
-    /// <summary>There are no more pairs.</summary>
+    /// <summary>Spills the last run. Call it after the last version has been added.</summary>
     public void Complete()
     {
         if (!_buffer!.IsEmpty)

@@ -32,7 +32,7 @@ internal sealed class RecordCursor
     /// <summary>Bytes of the record's KeyValue message.</summary>
     public int Bytes { get; private set; }
 
-    /// <summary>Goes to the next record; the current one must have been taken.</summary>
+    /// <summary>Moves to the next record. The current one must have been consumed.</summary>
     public bool MoveNext()
     {
         _onTombstone = !_pairsLeft || (_tombstoneRevision, _tombstoneSub).CompareTo((_pairs.Revision, _pairs.Sub)) < 0;
@@ -53,7 +53,7 @@ internal sealed class RecordCursor
         return true;
     }
 
-    /// <summary>Takes the current record's message, if data are read, and leaves it behind.</summary>
+    /// <summary>Consumes the current record, and copies its message if the pass reads data.</summary>
     /// <param name="target">Exactly as large as the message; empty without data.</param>
     public void Take(Span<byte> target)
     {

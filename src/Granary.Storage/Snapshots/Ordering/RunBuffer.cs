@@ -2,7 +2,7 @@ using System.Runtime.CompilerServices;
 
 namespace Granary.Storage.Snapshots.Ordering;
 
-/// <summary>Pairs in memory on their way into a <see cref="SortedRun"/>.</summary>
+/// <summary>Buffers versions in memory until they are spilled as a <see cref="SortedRun"/>.</summary>
 internal sealed class RunBuffer(int bytes)
 {
     private const int BitsPerDigit = 11;
@@ -19,7 +19,7 @@ internal sealed class RunBuffer(int bytes)
 
     public bool HasRoomFor(int bytes) => bytes <= _data.Length - _length;
 
-    /// <summary>Room for a record, to be filled at once.</summary>
+    /// <summary>Returns a span for a record, which the caller must fill immediately.</summary>
     public Span<byte> Add(long revision, int sub, int bytes)
     {
         if (bytes > _data.Length - _length)
@@ -39,13 +39,13 @@ internal sealed class RunBuffer(int bytes)
         return _data.AsSpan(_length - bytes, bytes);
     }
 
-    // A loop of its own: it is to be compiled as such, not when it has been called often.
+    // A long loop in a method that is rarely called: optimize it immediately, without tiered compilation.
     [MethodImpl(MethodImplOptions.AggressiveOptimization)]
     public SortedRun Spill(Spool data, Spool index)
     {
         if (!_isSorted)
         {
-            // Each pass keeps the order that it finds among equals.
+            // Each pass is stable.
             Sort(bySub: true);
             Sort(bySub: false);
         }
@@ -71,7 +71,7 @@ internal sealed class RunBuffer(int bytes)
         return run;
     }
 
-    /// <summary>By revision, or by sub-revision, digit by digit, the low one first. What all have alike takes no pass.</summary>
+    /// <summary>An LSD radix sort by revision or by sub-revision. High digits that all entries share need no pass.</summary>
     [MethodImpl(MethodImplOptions.AggressiveOptimization)]
     private void Sort(bool bySub)
     {

@@ -1,8 +1,6 @@
 namespace Granary.Storage.Snapshots.Ordering;
 
-/// <summary>
-/// Goes through all runs at once by revision and sub-revision. Without data it reads the index alone.
-/// </summary>
+/// <summary>Merges sorted runs by revision and sub-revision. Without data, it reads only their indexes.</summary>
 internal sealed class RunMerge
 {
     /// <summary>Revision, i64, sub-revision, i32, and bytes of the record, i32.</summary>
@@ -16,8 +14,8 @@ internal sealed class RunMerge
     private int _count;
     private bool _started;
 
-    /// <param name="runs">What to go through.</param>
-    /// <param name="withData">Whether the records are to be read, not only what the index says of them.</param>
+    /// <param name="runs">The runs to merge.</param>
+    /// <param name="withData">Whether to read the records, and not only their index entries.</param>
     /// <param name="bufferBytes">The memory to be taken for all runs together.</param>
     public RunMerge(IReadOnlyList<SortedRun> runs, bool withData, int bufferBytes)
     {
@@ -49,7 +47,7 @@ internal sealed class RunMerge
 
     public int Bytes => _heap[0].Bytes;
 
-    /// <summary>Goes to the next record; the data of the current one must have been taken, if there is any.</summary>
+    /// <summary>Moves to the next record. The data of the current one, if any, must have been consumed.</summary>
     public bool MoveNext()
     {
         if (!_started)

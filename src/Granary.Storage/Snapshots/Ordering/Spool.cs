@@ -1,12 +1,12 @@
 namespace Granary.Storage.Snapshots.Ordering;
 
 /// <summary>
-/// Bytes that are written once from front to back and then read from anywhere: in memory up to a bound, beyond it in a file without a
-/// name, which is gone with the process however that ends. One thread writes; when it is done, any number read.
+/// Bytes that are written once, sequentially, and then read at any offset. They stay in memory up to a limit, then spill to an
+/// unlinked file, which disappears however the process exits. One thread writes; afterwards, any number read.
 /// </summary>
 internal sealed class Spool(TemporarySpace space, int bufferBytes) : IDisposable
 {
-    /// <summary>What its file is called until it has no name: a crash in between leaves it.</summary>
+    /// <summary>The name of the file between its creation and its unlinking. A crash in that interval leaves it behind.</summary>
     public const string FilePattern = "spool-*.tmp";
 
     private readonly byte[] _buffer = new byte[bufferBytes];
@@ -16,7 +16,7 @@ internal sealed class Spool(TemporarySpace space, int bufferBytes) : IDisposable
 
     public long Length => _inFile + _buffered;
 
-    /// <exception cref="IOException">There is no more room, or hardly any.</exception>
+    /// <exception cref="IOException">The disk is full or nearly full.</exception>
     public void Write(ReadOnlySpan<byte> bytes)
     {
         while (bytes.Length > _buffer.Length - _buffered)
