@@ -29,7 +29,7 @@ internal sealed class Ed25519Key : AsymmetricSecurityKey, ICryptoProvider
     public override bool HasPrivateKey => _private is not null;
 
     /// <param name="pem">SubjectPublicKeyInfo or PKCS #8.</param>
-    /// <exception cref="CryptographicException">It is another key, or none.</exception>
+    /// <exception cref="FormatException">The text is not an Ed25519 key.</exception>
     public static Ed25519Key FromPem(string pem)
     {
         try
@@ -40,13 +40,13 @@ internal sealed class Ed25519Key : AsymmetricSecurityKey, ICryptoProvider
             {
                 "PRIVATE KEY" when PrivateKeyFactory.CreateKey(der) is Ed25519PrivateKeyParameters key => new Ed25519Key(key, key.GeneratePublicKey()),
                 "PUBLIC KEY" when PublicKeyFactory.CreateKey(der) is Ed25519PublicKeyParameters key => new Ed25519Key(null, key),
-                _ => throw new CryptographicException("the file contains no Ed25519 key"),
+                _ => throw new NotSupportedException(),
             };
         }
-        catch (Exception exception) when (exception is not CryptographicException)
+        catch (Exception exception)
         {
-            // The library has no exception of its own for bytes that are no key.
-            throw new CryptographicException($"the file contains no valid key: {exception.Message}", exception);
+            // The library has no specific exception for invalid bytes.
+            throw new FormatException(exception is NotSupportedException ? "the file contains no Ed25519 key" : "the file contains no valid key: it must be unencrypted PEM", exception);
         }
     }
 

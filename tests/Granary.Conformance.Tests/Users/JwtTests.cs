@@ -152,7 +152,7 @@ public sealed class JwtTests : IDisposable
     [InlineData("not on the curve", "jwt,sign-method=ES384,pub-key=ES256.pub,priv-key=ES256.key")]
     [InlineData("cannot be signed with RS256", "jwt,sign-method=RS256,pub-key=ES256.pub,priv-key=ES256.key")]
     [InlineData("is not the public key of", "jwt,sign-method=ES256,pub-key=other.pub,priv-key=ES256.key")]
-    [InlineData("cannot be signed with HS256", "jwt,sign-method=HS256,priv-key=short")]
+    [InlineData("cannot be signed with HS256", "jwt,sign-method=HS256,priv-key=empty")]
     [InlineData("each once", "jwt,sign-method=ES256,pub-key=other.pub,pub-key=other.pub")]
     [InlineData("duration", "jwt,sign-method=ES256,pub-key=ES256.pub,priv-key=ES256.key,ttl=soon")]
     public async Task A_key_or_method_that_cannot_be_used_is_refused_at_the_start(string said, string setting)
@@ -160,6 +160,7 @@ public sealed class JwtTests : IDisposable
         Keys("ES256", "ES256");
         Keys("ES256", "other");
         await File.WriteAllTextAsync(Path.Combine(_directory, "short"), "abc", Stop);
+        await File.WriteAllTextAsync(Path.Combine(_directory, "empty"), "", Stop);
         var named = setting.Replace("-key=", $"-key={_directory}/", StringComparison.Ordinal);
         await using var server = Server.NotStarted(Product.Granary, $"--auth-token={named}");
         var refusal = await server.StartExpectingRefusal(Stop);
