@@ -6,12 +6,12 @@ using Granary.Storage.Replicas;
 namespace Granary.Server.Facade;
 
 /// <summary>
-/// The alarms of all members: listed, raised and disarmed. What is up holds for everybody, whoever raised it. A disk without room is an
-/// alarm too, though nothing can be written about it: it is up for as long as that is so.
+/// Lists, raises and disarms the alarms of all members. An active alarm applies to every member, regardless of which one raised it. A
+/// full disk is also reported as an alarm, for as long as it is full, although that alarm cannot be stored.
 /// </summary>
 internal sealed class Alarms(Replica replica, ICommitLog log, Leading leading, GrainRouter router, Member member)
 {
-    /// <summary>The alarms that are up, all or of one kind.</summary>
+    /// <summary>The active alarms, optionally of one kind only.</summary>
     public IEnumerable<AlarmMember> Up(AlarmType kind = AlarmType.None)
     {
         var state = replica.State;
@@ -26,7 +26,7 @@ internal sealed class Alarms(Replica replica, ICommitLog log, Leading leading, G
         return alarm;
     }
 
-    /// <summary>Disarms exactly this alarm; null when it is not up.</summary>
+    /// <summary>Disarms exactly this alarm; returns null if it is not active.</summary>
     public async Task<AlarmMember?> Disarm(ulong owner, AlarmType kind, Caller caller)
     {
         var alarm = new AlarmMember { MemberID = owner, Alarm = kind };

@@ -9,7 +9,7 @@ using Grpc.Core;
 
 namespace Granary.Server.Facade;
 
-/// <summary>The Auth service: hashes passwords, has the log decide each change, gives out tokens.</summary>
+/// <summary>The Auth service: hashes passwords, submits each change to the log, and issues tokens.</summary>
 internal sealed class AuthService(
     Replica replica, Leading leading, GrainRouter router, Member member, Callers callers, ITokens tokens, SessionSharing sharing, Passwords passwords, RequestSize size, CallErrors errors) : Protos.Auth.AuthBase
 {
@@ -85,12 +85,12 @@ internal sealed class AuthService(
     public override Task<AuthRoleRevokePermissionResponse> RoleRevokePermission(AuthRoleRevokePermissionRequest request, ServerCallContext context) =>
         Change(request, context, header => new AuthRoleRevokePermissionResponse { Header = header });
 
-    // What the client has hashed itself, in base64; nothing for a password by which nobody gets in.
+    // The base64 hash that the client computed itself; empty for a password that never matches.
     private static ByteString GivenHash(AuthUserChangePasswordRequest request)
     {
         try
         {
-            // .NET reads over blanks, Go does not.
+            // .NET skips blanks in base64; Go does not.
             return request.HashedPassword.AsSpan().IndexOfAny(' ', '\t') < 0 ? ByteString.FromBase64(request.HashedPassword) : throw new FormatException();
         }
         catch (FormatException)
@@ -166,7 +166,7 @@ internal sealed class AuthService(
             var caller = callers.Of(context);
             size.Check(request);
 
-            // Hashing takes long: nobody has it done who may not change anything. Whether they may is decided again with the change.
+            // Hashing is expensive, so reject unauthorized callers first. The permission is checked again when the change is evaluated.
             EtcdException.ThrowIf(AccessRules.CheckAdmin(replica.State.Auth, caller));
             var hashed = hash is null ? ByteString.Empty : await hash();
             context.CancellationToken.ThrowIfCancellationRequested();

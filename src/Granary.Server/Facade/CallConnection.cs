@@ -4,17 +4,17 @@ using Grpc.Core;
 
 namespace Granary.Server.Facade;
 
-/// <summary>What the services want of the connection that a call came by, and what holds where it came by none.</summary>
+/// <summary>Gives the services access to a call's HTTP connection, with fallbacks for calls that have none.</summary>
 internal static class CallConnection
 {
-    /// <summary>The HTTP request of a call that is no <see cref="InClusterCall"/>.</summary>
+    /// <summary>The HTTP request of a call, which must not be an <see cref="InClusterCall"/>.</summary>
     public static HttpContext Http(this ServerCallContext call) => call is LeanCall lean ? lean.Request : call.GetHttpContext();
 
-    /// <summary>What somebody has set for the HTTP request of a call; null where there is none.</summary>
+    /// <summary>A feature of the call's HTTP request; null if there is none.</summary>
     public static T? Feature<T>(this ServerCallContext call)
         where T : class => call is InClusterCall ? null : call.Http().Features.Get<T>();
 
-    /// <summary>Has something disposed when the caller has its answer, or is gone.</summary>
+    /// <summary>Disposes of an object when the caller has received its response or has disconnected.</summary>
     public static void HoldUntilEnd(this ServerCallContext call, IDisposable held)
     {
         if (call is InClusterCall direct)
@@ -27,6 +27,6 @@ internal static class CallConnection
         }
     }
 
-    /// <summary>What a line of the log names a call by that has no trace.</summary>
+    /// <summary>The identifier with which a call without a trace is logged.</summary>
     public static string Identifier(this ServerCallContext call) => call is InClusterCall ? "unknown" : call.Http().TraceIdentifier;
 }

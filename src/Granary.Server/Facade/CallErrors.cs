@@ -5,21 +5,21 @@ using Grpc.Core;
 
 namespace Granary.Server.Facade;
 
-/// <summary>Turns whatever ends a call into the status that etcd gives.</summary>
+/// <summary>Maps the exception that ends a call to the status that etcd would return.</summary>
 internal sealed partial class CallErrors(LastingCalls lasting, ILogger<CallErrors> logger)
 {
-    /// <summary>What a client is told of a fault of ours; what it was is for the log only.</summary>
+    /// <summary>The message for an internal error. The details are only logged.</summary>
     public const string InternalError = "etcdserver: internal error, see the server's log";
 
-    /// <summary>What a client is told whose time is over.</summary>
+    /// <summary>The message for a call whose deadline has passed.</summary>
     public const string DeadlineExceeded = "context deadline exceeded";
 
     public static RpcException Of(EtcdError error) => new(new Status(error.Code, error.Text));
 
-    /// <summary>What a client is told whose message on a stream is none; of a single request the library tells by itself.</summary>
+    /// <summary>The error for an unparsable message on a stream. For a single request, the gRPC library reports it itself.</summary>
     public static RpcException NoMessage() => new(new Status(StatusCode.Internal, "grpc: failed to unmarshal the received message"));
 
-    /// <summary>Throws the error of a check by shape, if there is one.</summary>
+    /// <summary>Throws the error of a request validation, if there is one.</summary>
     public static void ThrowIf(EtcdError? error)
     {
         if (error is not null)
@@ -41,12 +41,12 @@ internal sealed partial class CallErrors(LastingCalls lasting, ILogger<CallError
         }
     }
 
-    /// <summary>Whether a stream ended because its client left: the gRPC library says so in a way of its own for each moment at which it may notice.</summary>
+    /// <summary>Whether a stream ended because its client disconnected. The gRPC library throws different exceptions depending on when it notices.</summary>
     public static bool IsDeparture(Exception exception, ServerCallContext context) =>
         exception is IOException
         || (exception is OperationCanceledException or InvalidOperationException && context.CancellationToken.IsCancellationRequested);
 
-    /// <summary>What a client that left would be told, if it were still there to hear it.</summary>
+    /// <summary>The status of a call that the client has abandoned, although the client no longer receives it.</summary>
     public static RpcException Left(ServerCallContext context) => context.Deadline <= DateTime.UtcNow
         ? new RpcException(new Status(StatusCode.DeadlineExceeded, DeadlineExceeded))
         : new RpcException(new Status(StatusCode.Cancelled, "context canceled"));
@@ -66,7 +66,7 @@ internal sealed partial class CallErrors(LastingCalls lasting, ILogger<CallError
 
                 return Of(etcd.Error);
 
-            // At once, so that the client goes elsewhere, or comes again with the revision it has got to.
+            // Fail immediately, so that the client tries another member, or reconnects from the revision that it has reached.
             case OperationCanceledException when !context.CancellationToken.IsCancellationRequested && lasting.AreEnding:
                 return Of(EtcdError.Stopped);
 
@@ -85,7 +85,7 @@ internal sealed partial class CallErrors(LastingCalls lasting, ILogger<CallError
         }
     }
 
-    // A client may send a call again as long as it has not seen headers: not one whose write may have been committed.
+    // A client may retry a call until it has received headers. Send them to prevent a retry of a write that may have been committed.
     private static async Task SendHeaders(ServerCallContext context)
     {
         try
@@ -94,7 +94,7 @@ internal sealed partial class CallErrors(LastingCalls lasting, ILogger<CallError
         }
         catch (Exception exception) when (exception is InvalidOperationException or OperationCanceledException or IOException)
         {
-            // They have been sent, or nobody is there to have them.
+            // The headers have already been sent, or the client has disconnected.
         }
     }
 

@@ -11,7 +11,7 @@ internal static class CallStatus
     public const string ContentType = "application/grpc";
     public const string Ok = "0";
 
-    /// <summary>Where the status is, or is to go: in the headers of a response that has nothing else, in the trailers of any other.</summary>
+    /// <summary>The collection that holds the status: the headers of a trailers-only response, otherwise the trailers.</summary>
     public static IHeaderDictionary PlaceIn(HttpContext context)
     {
         var response = context.Response;
@@ -33,7 +33,7 @@ internal static class CallStatus
 
     public static string TextOf(StatusCode code) => ((int)code).ToString(CultureInfo.InvariantCulture);
 
-    // No more than gRPC asks for: Node's clients do not decode an encoded colon.
+    // Encode only what gRPC requires: Node's clients do not decode an encoded colon.
     private static string PercentEncode(string message)
     {
         var encoded = new StringBuilder(message.Length);

@@ -8,7 +8,7 @@ using Grpc.Core;
 
 namespace Granary.Server.Facade;
 
-/// <summary>The Cluster service. With a log of its own a server is the only member: it neither leaves nor takes others in.</summary>
+/// <summary>The Cluster service. A server with its own log is the only member: it cannot be removed, and no members can be added.</summary>
 internal sealed class ClusterService(Callers callers, ICommitLog log, Leading leading, Member member, Members members, CallErrors errors)
     : Cluster.ClusterBase
 {

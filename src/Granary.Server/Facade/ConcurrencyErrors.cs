@@ -3,7 +3,9 @@ using Grpc.Core;
 
 namespace Granary.Server.Facade;
 
-/// <summary>Errors of locks and elections. In etcd these services are clients of the others, and lose the code on the way: only the text is left.</summary>
+/// <summary>
+/// Errors of locks and elections. In etcd these services are clients of the others and lose the status code, so only the message remains.
+/// </summary>
 internal sealed class ConcurrencyErrors(CallErrors errors)
 {
     public static RpcException Of(string text) => new(new Status(StatusCode.Unknown, text));

@@ -8,7 +8,7 @@ using Grpc.Core;
 
 namespace Granary.Server.Facade;
 
-/// <summary>The Election service: the leader is who has the oldest key below the election's name, and the value of that key is what it says.</summary>
+/// <summary>The Election service. The leader is the owner of the oldest key under the election's name, and that key's value is its proclamation.</summary>
 internal sealed class ElectionService(
     Callers callers, Keyspace keyspace, KvService kv, Watches watches, Waiting waiting, LastingCalls lasting, ConcurrencyErrors errors) : Election.ElectionBase
 {
@@ -42,7 +42,7 @@ internal sealed class ElectionService(
             }
             catch when (!hasEntered || cancellationToken.IsCancellationRequested)
             {
-                // Whoever has not left, but whose token has ended for one, campaigns again and has its place still.
+                // Other failures keep the key: a client whose auth token has expired, for example, can campaign again without losing its position.
                 await Resign(key, createRevision, caller, CancellationToken.None);
                 throw;
             }
@@ -145,7 +145,7 @@ internal sealed class ElectionService(
         return deleted.Header;
     }
 
-    /// <summary>Tells of one leader, from its election, which is waited for, until its key is gone.</summary>
+    /// <summary>Waits for a leader, and reports its proclamations until its key is deleted.</summary>
     private async Task ObserveOne(ByteString name, Caller caller, IServerStreamWriter<LeaderResponse> responses, CancellationToken cancellationToken)
     {
         var oldest = await keyspace.Range(Waiting.Oldest(name), caller, cancellationToken);

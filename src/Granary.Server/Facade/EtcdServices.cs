@@ -9,7 +9,7 @@ namespace Granary.Server.Facade;
 /// <summary>The gRPC services of this server.</summary>
 internal static class EtcdServices
 {
-    /// <summary>All that can be served, by what describes them.</summary>
+    /// <summary>The descriptors of all services that can be served.</summary>
     public static readonly IReadOnlyList<ServiceDescriptor> All =
     [
         KV.Descriptor,
@@ -56,7 +56,7 @@ internal static class EtcdServices
         services.AddSingleton(static _ => new ReflectionV1ServiceImpl(All));
     }
 
-    /// <summary>Serves them.</summary>
+    /// <summary>Maps the services' endpoints.</summary>
     public static void MapEtcdServices(this IEndpointRouteBuilder app, ServerOptions options)
     {
         app.MapGrpcService<KvService>();

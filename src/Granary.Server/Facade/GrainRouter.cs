@@ -13,12 +13,13 @@ using Orleans.Runtime;
 namespace Granary.Server.Facade;
 
 /// <summary>
-/// Finds the grain that a request belongs to, by the range map and the lease slots: those that read are on this silo, the others belong to
-/// the leader's term. A call to one of another silo follows at once, in the same method: it is marked as one write. Counts by range what was looked for.
+/// Routes a request to its grain by the range map and the lease slots. Reader grains are local to this silo; the others belong to the leader's term. A grain on
+/// another silo must be called immediately, in the same method, because the lookup marks the next call as one forwarded write. Also counts requests by key
+/// range.
 /// </summary>
 internal sealed class GrainRouter(IGrainFactory grains, RangeWriters writers, KeyReads keys, Replica replica, IClusterMembershipService membership, ILocalSiloDetails silo)
 {
-    // Routes come and go with the term.
+    // Kept outside the routes, which are replaced with each term.
     private readonly ConcurrentDictionary<RangeId, RangeLoad> _loads = new();
     private volatile Route? _route;
 
@@ -26,10 +27,10 @@ internal sealed class GrainRouter(IGrainFactory grains, RangeWriters writers, Ke
 
     /// <summary>Reads on this silo.</summary>
     /// <param name="key">The first key that is read.</param>
-    /// <param name="share">Of an answer that may be large: when there is no room for it, it is read again once there is.</param>
-    /// <param name="read">Null when there is no room for the answer.</param>
-    /// <param name="cancellationToken">Of the call.</param>
-    /// <exception cref="EtcdException">This silo stops, or the others have taken it for dead.</exception>
+    /// <param name="share">The reservation for a response that may be large. If the budget is exhausted, the read is retried once memory is available.</param>
+    /// <param name="read">Performs the read; returns null if there is no memory for the response.</param>
+    /// <param name="cancellationToken">The call's cancellation token.</param>
+    /// <exception cref="EtcdException">This silo is stopping, or the other silos have declared it dead.</exception>
     public async ValueTask<T> Read<T>(ByteString key, AnswerShare? share, Func<IKeyRangeReaderGrain, ValueTask<T?>> read, CancellationToken cancellationToken)
         where T : class
     {
@@ -68,7 +69,7 @@ internal sealed class GrainRouter(IGrainFactory grains, RangeWriters writers, Ke
     }
 
     /// <summary>The one range that a request needs, or null when it needs the coordinator.</summary>
-    /// <param name="leader">Whom the range belongs to.</param>
+    /// <param name="leader">The leader that owns the range.</param>
     /// <param name="touched">What the request touches, in key order.</param>
     public IRangeWriter? SoleWriter(Leader leader, IReadOnlyList<RangeId> touched)
     {
@@ -88,18 +89,18 @@ internal sealed class GrainRouter(IGrainFactory grains, RangeWriters writers, Ke
         return touched.Count == 1 ? last : null;
     }
 
-    /// <summary>What was asked of a range since the start.</summary>
+    /// <summary>The request counts of a range since start-up.</summary>
     public RangeLoad Load(RangeId id) => _loads.GetOrAdd(id, static _ => new RangeLoad());
 
-    /// <summary>The grain that owns the time of a lease.</summary>
+    /// <summary>The grain that tracks the expiry of a lease.</summary>
     public ILeaseGrain Lease(Leader leader, long id) => Of(leader).LeaseSlots[LeaseGrainKey.SlotOf(id)];
 
-    /// <summary>All grains that own times of leases, by slot.</summary>
+    /// <summary>All lease grains, by slot.</summary>
     public IReadOnlyList<ILeaseGrain> LeaseSlots(Leader leader) => Of(leader).LeaseSlots;
 
     public IKeyspaceGrain Keyspace(Leader leader) => Of(leader).Keyspace;
 
-    // A silo that the others take for dead answers no reads: what it calls on itself Orleans sends to them, and they may be behind.
+    // A silo that has been declared dead must not serve reads: Orleans forwards its local calls to other silos, which may be lagging.
     private void ThrowIfOut()
     {
         var known = membership.CurrentSnapshot;

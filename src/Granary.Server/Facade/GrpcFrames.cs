@@ -4,12 +4,12 @@ using Google.Protobuf;
 
 namespace Granary.Server.Facade;
 
-/// <summary>Messages as gRPC has them in a body: a byte that tells of compression, the length, the message.</summary>
+/// <summary>gRPC message framing: a compression flag byte, the length, then the message.</summary>
 internal static class GrpcFrames
 {
     public const int HeaderBytes = 5;
 
-    // Up to this a message is written in one piece. Kestrel takes a lock for each piece, and has blocks of 4 KiB.
+    // A message up to this size is written as one chunk. Kestrel takes a lock for each chunk, and uses blocks of 4 KiB.
     private const int MaxPieceBytes = 1 << 10;
 
     /// <summary>Writes a message, not compressed.</summary>
@@ -32,7 +32,7 @@ internal static class GrpcFrames
         }
     }
 
-    /// <summary>Reads what stands before the first message of a buffer; false if that is not there yet.</summary>
+    /// <summary>Reads the header of the first message in a buffer; false if it is incomplete.</summary>
     public static bool TryReadHeader(in ReadOnlySequence<byte> buffer, out bool isCompressed, out long size)
     {
         var reader = new SequenceReader<byte>(buffer);
@@ -43,7 +43,7 @@ internal static class GrpcFrames
     }
 
     /// <summary>Takes the first message out of a buffer, if it is there as a whole. It must not be compressed.</summary>
-    /// <exception cref="InvalidProtocolBufferException">It is no such message.</exception>
+    /// <exception cref="InvalidProtocolBufferException">The message cannot be parsed.</exception>
     public static IMessage? Read(ref ReadOnlySequence<byte> buffer, MessageParser parser)
     {
         if (!TryReadHeader(buffer, out _, out var size) || buffer.Length < HeaderBytes + size)

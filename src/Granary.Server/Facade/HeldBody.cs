@@ -5,9 +5,10 @@ using Microsoft.AspNetCore.Http.Features;
 
 namespace Granary.Server.Facade;
 
-/// <summary>A response's body that is held until <see cref="Send"/>, which gives it to the client as fast as that reads.</summary>
+/// <summary>A response body that is buffered until <see cref="Send"/> transmits it at the client's pace.</summary>
 /// <param name="inner">The body that the client gets.</param>
-/// <param name="share">Of the answer. Its pairs, if it has them, belong to the message, behind what the library writes.</param>
+/// <param name="share">The response's reservation. Its encoded key-values, if any, are appended to the message that the library
+/// writes.</param>
 internal sealed class HeldBody(IHttpResponseBodyFeature inner, AnswerShare share) : IHttpResponseBodyFeature
 {
     private readonly HoldingWriter _writer = new(inner.Writer, share.NewPieces());
@@ -16,8 +17,8 @@ internal sealed class HeldBody(IHttpResponseBodyFeature inner, AnswerShare share
 
     public Stream Stream => _writer.AsStream(leaveOpen: true);
 
-    /// <summary>Sends what is held; each piece is forgotten when it is on its way.</summary>
-    /// <exception cref="OperationCanceledException">The client has left, or reads nothing.</exception>
+    /// <summary>Sends the buffered body, and releases each chunk once it has been written.</summary>
+    /// <exception cref="OperationCanceledException">The client has disconnected, or is not reading.</exception>
     public async Task Send(HttpContext context)
     {
         var pairs = _writer.Held.Bytes > 0 ? share.Pairs : null;
@@ -41,14 +42,14 @@ internal sealed class HeldBody(IHttpResponseBodyFeature inner, AnswerShare share
 
     public Task CompleteAsync() => inner.CompleteAsync();
 
-    // gRPC writes a byte that says whether the message is compressed, and its length, before it.
+    // Patches the length in the gRPC frame header, which follows the compression flag byte.
     private static void Lengthen(Span<byte> message, long bytes)
     {
         var length = message[1..];
         BinaryPrimitives.WriteUInt32BigEndian(length, checked((uint)(BinaryPrimitives.ReadUInt32BigEndian(length) + bytes)));
     }
 
-    // False when the client takes no more.
+    // Returns false if the client accepts no more data.
     private async Task<bool> Send(AnswerPieces pieces, HttpContext context)
     {
         foreach (var piece in pieces.Take())

@@ -7,7 +7,9 @@ using Grpc.Core;
 
 namespace Granary.Server.Facade;
 
-/// <summary>One LeaseKeepAlive rpc: whatever requests have come meanwhile go to their grains together; answers keep the order of the requests.</summary>
+/// <summary>
+/// One LeaseKeepAlive RPC. Requests that have already arrived go to their grains as a batch; responses keep the order of the requests.
+/// </summary>
 internal sealed class KeepAliveCall(Func<Caller> findCaller, GrainRouter router, Leading leading, Member member, LeaseMetrics metrics)
 {
     private const int MaxBatch = 1024;
@@ -19,7 +21,7 @@ internal sealed class KeepAliveCall(Func<Caller> findCaller, GrainRouter router,
 
     private readonly List<long> _batch = [];
 
-    /// <summary>Runs until the client has said all and was answered, or leaves.</summary>
+    /// <summary>Runs until the client has closed its side and received all responses, or disconnects.</summary>
     public async Task Run(
         IAsyncStreamReader<LeaseKeepAliveRequest> requests, IServerStreamWriter<LeaseKeepAliveResponse> responses, CancellationTokenSource ended)
     {
@@ -29,7 +31,7 @@ internal sealed class KeepAliveCall(Func<Caller> findCaller, GrainRouter router,
         {
             while (await next)
             {
-                // What has come already goes along; no more is read before it is answered.
+                // Batch the requests that have already arrived. No more are processed until their responses are written.
                 do
                 {
                     _batch.Add(requests.Current.ID);
@@ -57,7 +59,7 @@ internal sealed class KeepAliveCall(Func<Caller> findCaller, GrainRouter router,
         }
         catch (EtcdException exception) when (exception.Error == EtcdError.PermissionDenied && _batch.Count > 1)
         {
-            // Only the first that is refused ends the call: those before it are answered.
+            // Only the first denied request ends the call; the requests before it still get responses.
             foreach (var id in _batch)
             {
                 await Answer([id], responses, cancellationToken);
@@ -65,8 +67,8 @@ internal sealed class KeepAliveCall(Func<Caller> findCaller, GrainRouter router,
         }
     }
 
-    /// <summary>Renews leases in the grains of all slots at once, and answers in the order in which they were asked for.</summary>
-    /// <exception cref="EtcdException">One of them is refused, and none is answered.</exception>
+    /// <summary>Renews leases in the grains of all slots concurrently, and responds in request order.</summary>
+    /// <exception cref="EtcdException">One renewal was rejected, and no response was written.</exception>
     private async Task Answer(List<long> batch, IServerStreamWriter<LeaseKeepAliveResponse> responses, CancellationToken cancellationToken)
     {
         var renewals = await Renew(batch, cancellationToken);

@@ -7,17 +7,17 @@ using Granary.Protos;
 
 namespace Granary.Server.Facade;
 
-/// <summary>Requests of the KV service on their way to the grains that serve them, and their answers complete. Shapes are checked before.</summary>
+/// <summary>Routes validated KV requests to the grains that serve them, and completes the response headers.</summary>
 internal sealed class Keyspace(GrainRouter router, Leading leading, Member member)
 {
-    /// <summary>A range whose answer is known to be small.</summary>
+    /// <summary>A range request whose response is known to be small.</summary>
     public Task<RangeResponse> Range(RangeRequest request, Caller caller, CancellationToken cancellationToken) =>
         Range(request, caller, share: null, cancellationToken);
 
-    /// <param name="request">Checked before.</param>
-    /// <param name="caller">On whose behalf.</param>
-    /// <param name="share">Of an answer that may be large.</param>
-    /// <param name="cancellationToken">Of the call.</param>
+    /// <param name="request">The validated request.</param>
+    /// <param name="caller">The caller's identity.</param>
+    /// <param name="share">The reservation for a response that may be large.</param>
+    /// <param name="cancellationToken">The call's cancellation token.</param>
     public async Task<RangeResponse> Range(RangeRequest request, Caller caller, AnswerShare? share, CancellationToken cancellationToken)
     {
         if (!request.Serializable)
@@ -48,7 +48,7 @@ internal sealed class Keyspace(GrainRouter router, Leading leading, Member membe
         return response;
     }
 
-    /// <summary>A deletion whose answer is known to be small.</summary>
+    /// <summary>A deletion whose response is known to be small.</summary>
     public Task<DeleteRangeResponse> DeleteRange(DeleteRangeRequest request, Caller caller, CancellationToken cancellationToken) =>
         DeleteRange(request, caller, share: null, cancellationToken);
 
@@ -62,7 +62,7 @@ internal sealed class Keyspace(GrainRouter router, Leading leading, Member membe
             share,
             cancellationToken);
 
-    /// <summary>A txn whose answer is known to be small.</summary>
+    /// <summary>A txn whose response is known to be small.</summary>
     public Task<TxnResponse> Txn(TxnRequest request, Caller caller, CancellationToken cancellationToken) =>
         Txn(request, caller, share: null, cancellationToken);
 
@@ -90,7 +90,7 @@ internal sealed class Keyspace(GrainRouter router, Leading leading, Member membe
         var response = await leading.Written(leader, router.Keyspace(leader).Compact(request, caller, cancellationToken));
         if (!leader.IsOwn)
         {
-            // It has no revision of its own to wait for.
+            // A compaction has no revision of its own to wait for, so use the read barrier.
             await leading.Prove(cancellationToken);
         }
 
@@ -120,7 +120,7 @@ internal sealed class Keyspace(GrainRouter router, Leading leading, Member membe
         return true;
     }
 
-    /// <summary>Whether an operation answers with pairs, other than with the one that a put has replaced.</summary>
+    /// <summary>Whether any operation returns key-values, other than the previous version of a put.</summary>
     public static bool Reads(TxnRequest request)
     {
         foreach (var op in request.Success)
@@ -159,14 +159,14 @@ internal sealed class Keyspace(GrainRouter router, Leading leading, Member membe
             share,
             cancellationToken);
 
-    /// <summary>Writes what may have a large answer; as long as there is no room for that, nothing is written.</summary>
+    /// <summary>Performs a write whose response may be large. Nothing is written until memory for the response is available.</summary>
     private async Task<T> Write<T>(
         Func<Leader, AnswerShare?, ValueTask<T?>> write, Func<T, ResponseHeader> header, AnswerShare? share, CancellationToken cancellationToken)
         where T : class
     {
         while (true)
         {
-            // A share is of this silo's memory, and means nothing to another.
+            // A reservation covers this member's memory, so it is not passed to a remote leader.
             var leader = await leading.Reach(cancellationToken);
             if (await leading.Written(leader, write(leader, leader.IsOwn ? share : null)) is { } response)
             {
@@ -179,7 +179,7 @@ internal sealed class Keyspace(GrainRouter router, Leading leading, Member membe
         }
     }
 
-    // Of one that only reads.
+    // The txn must be read-only.
     private static bool IsSerializable(TxnRequest request) =>
         request.Success.All(static op => op.RequestRange.Serializable) && request.Failure.All(static op => op.RequestRange.Serializable);
 

@@ -12,7 +12,7 @@ using Microsoft.AspNetCore.Http.Features;
 
 namespace Granary.Server.Facade;
 
-/// <summary>The KV service: checks the shape of requests and gives them to the keyspace with the call's token.</summary>
+/// <summary>The KV service: validates requests and passes them to the keyspace with the call's token.</summary>
 internal sealed class KvService(
     Callers callers, Keyspace keyspace, GrainRouter router, Leading leading, Member member, RequestSize size, Quota quota, AnswerBudget budget, CallErrors errors, ServerOptions options) : KV.KVBase
 {
@@ -70,7 +70,7 @@ internal sealed class KvService(
         }
     }
 
-    // Who is refused further down must not be the one for whom the alarm goes up.
+    // A caller that will be rejected later must not raise the quota alarm.
     private ValueTask CheckQuota(long cost, ServerCallContext context) => callers.IsUser(context) ? quota.Check(cost) : default;
 
     public override async Task<DeleteRangeResponse> DeleteRange(DeleteRangeRequest request, ServerCallContext context)
@@ -127,8 +127,8 @@ internal sealed class KvService(
         }
     }
 
-    /// <summary>A txn of locks and elections. It is checked as any client's: keys, values and names in it are what their clients have sent.</summary>
-    /// <exception cref="EtcdException">It may not be done.</exception>
+    /// <summary>A txn of the lock and election services. It is validated like a client's, because its keys, values and names come from clients.</summary>
+    /// <exception cref="EtcdException">The request was rejected.</exception>
     public async Task<TxnResponse> Txn(TxnRequest request, Caller caller, CancellationToken cancellationToken)
     {
         if (callers.IsUser(caller))
@@ -149,7 +149,7 @@ internal sealed class KvService(
         return keyspace.DeleteRange(request, caller, cancellationToken);
     }
 
-    // What writes nothing goes into no log: it is bounded as a message only.
+    // A read-only txn is not logged, so only the message size limit applies to it.
     private void CheckSize(TxnRequest request)
     {
         if (!Keyspace.IsReadOnly(request))
@@ -158,7 +158,7 @@ internal sealed class KvService(
         }
     }
 
-    // Who never leads reads without asking the leader, or not at all.
+    // A learner serves only serializable reads.
     private EtcdError? OfLearner(RangeRequest request, ServerCallContext context) =>
         leading.IsLearner && !request.Serializable ? LearnerCalls.Refusal(context.Feature<IHttpRequestFeature>()?.Headers[LearnerCalls.VersionHeader]) : null;
 }

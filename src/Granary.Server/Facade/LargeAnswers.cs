@@ -6,15 +6,17 @@ using Microsoft.AspNetCore.Http.Features;
 namespace Granary.Server.Facade;
 
 /// <summary>
-/// Sends large answers piece by piece, at the client's pace: of itself the server puts a message as a whole into memory that it keeps for
-/// others, and takes the call for ended when it is there. The share of the answer is disposed with the call.
+/// Sends large responses in chunks, at the client's pace. By default, Kestrel copies a whole message into pooled memory that it never releases, and then
+/// considers the call complete. A response's reservation is disposed of with its call.
 /// </summary>
 internal static class LargeAnswers
 {
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(20);
 
-    /// <summary>Waits until a piece of an answer is on its way. Who reads nothing for long is cut off when others wait for the memory that it holds.</summary>
-    /// <exception cref="OperationCanceledException">The client has left, or was cut off.</exception>
+    /// <summary>
+    /// Waits until a chunk has been written. A client that reads nothing for a long time is disconnected if other responses are waiting for memory.
+    /// </summary>
+    /// <exception cref="OperationCanceledException">The client has disconnected, or was disconnected.</exception>
     public static async Task GetsOn(Task sending, HttpContext context)
     {
         while (!sending.IsCompleted)
@@ -29,13 +31,13 @@ internal static class LargeAnswers
         }
     }
 
-    // Pairs and message as ever, the message as the gateway reads it, and its JSON, for which twice the message's bytes are taken.
+    // The key-values and the message as usual, the gateway's copy of the message, and the JSON, estimated at twice the message size.
     private const int CopiesForJson = 5;
 
-    /// <summary>The share of a call whose answer may be large.</summary>
-    /// <param name="budget">Whose share it is.</param>
+    /// <summary>Creates the reservation for a call whose response may be large.</summary>
+    /// <param name="budget">The budget to reserve from.</param>
     /// <param name="call">The call.</param>
-    /// <param name="isAsRead">Whether it is a range whose pairs can be sent as they are read.</param>
+    /// <param name="isAsRead">Whether it is a range whose key-values can be encoded as they are read.</param>
     public static AnswerShare Share(AnswerBudget budget, ServerCallContext call, bool isAsRead = false) => call.Feature<IHttpResponseBodyFeature>() switch
     {
         InnerResponse => new(budget, CopiesForJson),
@@ -43,7 +45,7 @@ internal static class LargeAnswers
         _ => new(budget),
     };
 
-    /// <summary>Has a call hold its share, if it took one, until its answer, which is yet to be written, is with the client.</summary>
+    /// <summary>Keeps a call's reservation, if it took one, until the client has the response. Call it before the response is written.</summary>
     public static void Hold(ServerCallContext call, AnswerShare? share)
     {
         if (share is null || !share.IsTaken)
@@ -53,7 +55,7 @@ internal static class LargeAnswers
 
         call.HoldUntilEnd(share);
 
-        // What the gateway calls is written for the gateway, which makes JSON of it.
+        // A gateway call's response goes to the gateway, which converts it to JSON.
         if (call.Feature<IHttpResponseBodyFeature>() is { } body and not InnerResponse)
         {
             var held = new HeldBody(body, share);

@@ -3,15 +3,15 @@ using Grpc.Core;
 namespace Granary.Server.Facade;
 
 /// <summary>
-/// The calls that go on until somebody ends them: watches, keep-alives, waits for a lock. When the server stops, these are ended first, while
-/// their connections are still whole, so that each client hears why.
+/// Tracks long-running calls: watches, keep-alives and lock waits. At shutdown they are ended first, while their connections are still open,
+/// so that each client receives the reason.
 /// </summary>
 internal sealed class LastingCalls(TimeProvider time) : IDisposable
 {
-    // Clients that do not read what they are told are not waited for.
+    // Limits the wait for clients that do not read their responses.
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(2);
 
-    // .NET's clients forget an answer that waits to be read when the connection ends, and Kestrel loses one that it is about to write.
+    // When a connection closes, .NET clients discard an unread response, and Kestrel loses one that it is about to write.
     private static readonly TimeSpan ToBeRead = TimeSpan.FromMilliseconds(100);
 
     private readonly CancellationTokenSource _stopping = new();
@@ -21,17 +21,21 @@ internal sealed class LastingCalls(TimeProvider time) : IDisposable
     /// <summary>Whether calls are being ended because the server stops.</summary>
     public bool AreEnding => _stopping.IsCancellationRequested;
 
-    /// <summary>For a call that lasts: ends when the client leaves, its deadline passes, or the server stops.</summary>
+    /// <summary>
+    /// Registers a long-running call. The result is canceled when the client disconnects, the deadline passes or the server stops.
+    /// </summary>
     public CancellationTokenSource Begin(ServerCallContext context)
     {
         Interlocked.Increment(ref _count);
 
-        // Not when the service is done with it, but when the client has been told.
+        // The call counts until its response has been sent, not only until the service method returns.
         context.HoldUntilEnd(new Ending(this));
         return CancellationTokenSource.CreateLinkedTokenSource(context.CancellationToken, _stopping.Token);
     }
 
-    /// <summary>Ends all of them, and those that still come; returns when their clients have been told and had a moment to hear it.</summary>
+    /// <summary>
+    /// Ends all current and future calls. Returns after their clients have been notified and have had a moment to read the status.
+    /// </summary>
     public async Task EndAll()
     {
         await _stopping.CancelAsync();

@@ -7,8 +7,8 @@ using Orleans.Runtime;
 namespace Granary.Server.Facade;
 
 /// <summary>
-/// What a request needs where several processes share a log: the leader, the proof that nothing newer was answered when it came, and an end to
-/// waiting when the leader does not answer. With a log of its own a server needs none of them.
+/// What a request needs in a cluster: finding the leader, confirming leadership for linearizable reads, and timing out when the leader does not respond. A
+/// server with its own log needs none of these.
 /// </summary>
 internal sealed class Leading(ILeadership leadership, ICommitLog log, ReadBarrier barrier, ServerOptions options)
 {
@@ -19,21 +19,21 @@ internal sealed class Leading(ILeadership leadership, ICommitLog log, ReadBarrie
     /// <inheritdoc cref="ILeadership.IsLearner"/>
     public bool IsLearner => leadership.IsLearner;
 
-    /// <summary>Returns once what is read here from then on is no older than any answer that was given before the call.</summary>
-    /// <exception cref="EtcdException">Nobody knows in time.</exception>
+    /// <summary>Returns once local reads are linearizable: they reflect every response that was sent before this call.</summary>
+    /// <exception cref="EtcdException">Leadership could not be confirmed in time.</exception>
     public ValueTask Prove(CancellationToken cancellationToken) =>
         leadership.Leader.IsOwn ? log.Prove(cancellationToken) : new(barrier.Pass(cancellationToken));
 
     /// <inheritdoc cref="ILeadership.Reachable"/>
     public ValueTask<Leader> Reach(CancellationToken cancellationToken) => leadership.Reachable(cancellationToken);
 
-    /// <summary>What a call to the leader comes to.</summary>
-    /// <exception cref="EtcdException">Its term is over; the call may still come to something.</exception>
-    /// <exception cref="TimeoutException">It does not answer; the call may still come to something.</exception>
+    /// <summary>Awaits the result of a call to the leader.</summary>
+    /// <exception cref="EtcdException">The leader's term has ended; the call may still take effect.</exception>
+    /// <exception cref="TimeoutException">The leader does not respond; the call may still take effect.</exception>
     public ValueTask<T> Written<T>(Leader leader, ValueTask<T> call) => _patience is null || call.IsCompletedSuccessfully ? call : Await(leader, call);
 
-    /// <summary>What comes of a call to the leader that may be made twice: when the leader's time is over meanwhile the next one is asked, within the time for a write.</summary>
-    /// <exception cref="EtcdException">The call is refused, or nobody leads in time.</exception>
+    /// <summary>Makes an idempotent call to the leader. If its term ends meanwhile, the call is retried on the next leader, within the write timeout.</summary>
+    /// <exception cref="EtcdException">The call was rejected, or no leader was available in time.</exception>
     public async ValueTask<T> Asked<T>(Func<Leader, ValueTask<T>> call, CancellationToken cancellationToken)
     {
         var start = Stopwatch.GetTimestamp();
@@ -51,8 +51,8 @@ internal sealed class Leading(ILeadership leadership, ICommitLog log, ReadBarrie
         }
     }
 
-    /// <summary>Waits until this silo has what a call to the leader has changed, or has seen: who asks here next finds it.</summary>
-    /// <exception cref="EtcdException">This silo is far behind, or has no room: the call has come to something all the same.</exception>
+    /// <summary>Waits until this member has applied what a call to the leader changed or read, so that the next local read sees it.</summary>
+    /// <exception cref="EtcdException">This member is lagging or out of disk space. The call has still taken effect.</exception>
     public ValueTask SeenRevision(Leader leader, long revision, CancellationToken cancellationToken) =>
         leader.IsOwn ? default : Seen(token => leadership.CaughtRevision(revision, token), cancellationToken);
 
@@ -78,7 +78,7 @@ internal sealed class Leading(ILeadership leadership, ICommitLog log, ReadBarrie
     {
         var task = call.AsTask();
 
-        // What this process writes as the leader comes to an end by itself when it leads no more.
+        // This member's own writes complete or fail by themselves when it loses leadership.
         var over = leader.IsOwn ? CancellationToken.None : leader.Over;
         while (true)
         {
@@ -88,11 +88,11 @@ internal sealed class Leading(ILeadership leadership, ICommitLog log, ReadBarrie
             }
             catch (TimeoutException) when (!task.IsCompleted && ReferenceEquals(leadership.Leader, leader) && leadership.IsHeard)
             {
-                // What takes long by itself may take it, while its leader leads.
+                // A slow call may continue for as long as its leader remains the leader.
             }
             catch (OperationCanceledException) when (!task.IsCanceled && over.IsCancellationRequested)
             {
-                // An answer that has come at the same moment counts.
+                // A response that arrived at the same moment still counts.
                 if (!task.IsCompleted)
                 {
                     throw new EtcdException(EtcdError.Timeout, outcomeUnknown: true);

@@ -5,7 +5,7 @@ using Granary.Protos;
 
 namespace Granary.Server.Facade;
 
-/// <summary>Refuses what a learner does not answer: all but how it is, snapshots, and reads, of which it refuses those itself that need a leader.</summary>
+/// <summary>On a learner, rejects everything except status, health, snapshots and reads. The KV service rejects linearizable reads itself.</summary>
 internal sealed class LearnerCalls(RequestDelegate next, ILeadership leadership)
 {
     /// <summary>The header in which etcd's Go client sends its version.</summary>
@@ -19,7 +19,7 @@ internal sealed class LearnerCalls(RequestDelegate next, ILeadership leadership)
         $"/{Grpc.Health.V1.Health.Descriptor.FullName}/{nameof(Grpc.Health.V1.Health.HealthBase.Check)}",
         $"/{Grpc.Health.V1.Health.Descriptor.FullName}/{nameof(Grpc.Health.V1.Health.HealthBase.Watch)}");
 
-    /// <summary>Whether a learner answers a method, by its path.</summary>
+    /// <summary>Whether a learner serves the method with this path.</summary>
     public static bool Answers(string path) => Answered.Contains(path);
 
     /// <summary>

@@ -11,7 +11,7 @@ using Grpc.Core;
 
 namespace Granary.Server.Facade;
 
-/// <summary>The Lease service: finds the slot of a lease, calls its grain, completes the answer.</summary>
+/// <summary>The Lease service: finds the slot of a lease, calls its grain, and completes the response.</summary>
 internal sealed class LeaseService(
     Callers callers,
     GrainRouter router,
@@ -128,7 +128,7 @@ internal sealed class LeaseService(
         }
     }
 
-    /// <summary>Grants a lease, with an id of ours when the request names none.</summary>
+    /// <summary>Grants a lease, with a generated ID if the request has none.</summary>
     public async Task<LeaseGrantResponse> Grant(LeaseGrantRequest request, Caller caller, CancellationToken cancellationToken)
     {
         await quota.Check(Quota.CostOf(request));
@@ -142,7 +142,7 @@ internal sealed class LeaseService(
             }
             catch (EtcdException exception) when (exception.Error == EtcdError.LeaseExists && request.ID == 0)
             {
-                // An id of ours that somebody has chosen before us.
+                // The generated ID is already in use; retry with another.
             }
         }
     }

@@ -3,16 +3,16 @@ using Grpc.Core;
 namespace Granary.Server.Facade;
 
 /// <summary>
-/// Gives etcd's code and words where the gRPC library ends a call that no service of ours has seen: a message that cannot be parsed,
-/// a health check of a service that nobody knows.
+/// Substitutes etcd's status code and message when the gRPC library ends a call before it reaches our services: for an unparsable
+/// message, or a health check of an unknown service.
 /// </summary>
 internal static class LibraryStatuses
 {
-    // Our services map every exception themselves: what the library reports so comes from before them.
+    // Our services map every exception themselves, so this message means that the failure occurred before them.
     private const string Unmapped = "Exception was thrown by handler.";
 
     /// <summary>To be called when the call has been served.</summary>
-    /// <param name="told">Where its status is.</param>
+    /// <param name="told">The headers or trailers that hold its status.</param>
     /// <returns>The call's code; null if it has none.</returns>
     public static StatusCode? Translate(IHeaderDictionary told)
     {

@@ -22,7 +22,7 @@ internal sealed class LockService(Callers callers, Keyspace keyspace, KvService 
             var lease = await waiting.Lease(request.Lease, caller, cancellationToken);
             var key = Waiting.Key(request.Name, lease);
 
-            // By a lease of its own it may have the lock already.
+            // A client that supplies its own lease may already hold the lock.
             var isNew = request.Lease == 0;
             try
             {
@@ -38,7 +38,7 @@ internal sealed class LockService(Callers callers, Keyspace keyspace, KvService 
             }
             catch when (isNew)
             {
-                // Whoever is not there any more must not be waited for.
+                // Remove the key, so that other clients do not wait for a caller that is gone.
                 await keyspace.DeleteRange(new DeleteRangeRequest { Key = key }, caller, CancellationToken.None);
                 throw;
             }

@@ -12,12 +12,12 @@ using Grpc.Core;
 
 namespace Granary.Server.Facade;
 
-/// <summary>The Maintenance service: what this member is like, alarms, checksums, space.</summary>
+/// <summary>The Maintenance service: member status, alarms, checksums and disk space.</summary>
 internal sealed class MaintenanceService(
     Callers callers, Replica replica, ICommitLog log, ILeadership leadership, Leading leading, Member member, Members members, Alarms alarms, HealthProbe probe, SnapshotCall snapshots, CallErrors errors, ServerOptions options)
     : Maintenance.MaintenanceBase, IDisposable
 {
-    // What goes through the whole store is done for one caller at a time.
+    // Operations that scan the whole store run one at a time.
     private readonly SemaphoreSlim _whole = new(1);
 
     public void Dispose() => _whole.Dispose();
@@ -112,7 +112,7 @@ internal sealed class MaintenanceService(
         }
     }
 
-    /// <summary>A checksum of the pairs at a revision, the current one for 0.</summary>
+    /// <summary>A checksum of the key-values at a revision; 0 means the current one.</summary>
     public override async Task<HashKVResponse> HashKV(HashKVRequest request, ServerCallContext context)
     {
         try
@@ -145,7 +145,7 @@ internal sealed class MaintenanceService(
         }
     }
 
-    /// <summary>Gives back the space of what was deleted and superseded, beside the traffic.</summary>
+    /// <summary>Reclaims the disk space of deleted and superseded data, concurrently with requests.</summary>
     public override async Task<DefragmentResponse> Defragment(DefragmentRequest request, ServerCallContext context)
     {
         try
@@ -169,7 +169,7 @@ internal sealed class MaintenanceService(
     public override Task Snapshot(SnapshotRequest request, IServerStreamWriter<SnapshotResponse> responseStream, ServerCallContext context) =>
         snapshots.Run(responseStream.Metered(context), context);
 
-    /// <summary>Has another member lead; this one finishes what is in flight before.</summary>
+    /// <summary>Transfers leadership to another member, after this one has finished the writes in flight.</summary>
     public override async Task<MoveLeaderResponse> MoveLeader(MoveLeaderRequest request, ServerCallContext context)
     {
         try

@@ -4,10 +4,10 @@ using Granary.Storage.Replicas;
 
 namespace Granary.Server.Facade;
 
-/// <summary>Who answers: the ids and the term that every header carries.</summary>
+/// <summary>The identity of this member: the IDs and the term that every response header carries.</summary>
 internal sealed class Member(Replica replica, ILeadership leadership)
 {
-    /// <summary>Completes the header of an answer; its revision is there already.</summary>
+    /// <summary>Completes a response header whose revision is already set.</summary>
     public ResponseHeader Complete(ResponseHeader header)
     {
         var state = replica.State;
@@ -17,7 +17,7 @@ internal sealed class Member(Replica replica, ILeadership leadership)
         return header;
     }
 
-    /// <summary>The header of an answer that reads nothing else of the store.</summary>
+    /// <summary>The header for a response that reads nothing else from the store.</summary>
     public ResponseHeader NewHeader() => Complete(new ResponseHeader { Revision = replica.State.Revision });
 
     public ulong Id => leadership.MemberId;

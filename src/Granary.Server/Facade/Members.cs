@@ -13,7 +13,7 @@ namespace Granary.Server.Facade;
 internal sealed class Members(
     Replica replica, Member member, ILeadership leadership, ServerOptions options, PostgresDatabase? database = null, MemberDirectory? directory = null, OtherReplicas? replicas = null)
 {
-    // The part of the log that a learner has to have, as with etcd.
+    // The fraction of the log that a learner must have applied to be promoted, as in etcd.
     private const double InSync = 0.9;
 
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(2);
@@ -48,11 +48,11 @@ internal sealed class Members(
     /// <exception cref="EtcdException">Another one has one of the URLs, there are too many learners, or the database cannot be reached.</exception>
     public async Task<Protos.Member> Add(IReadOnlyList<string> urls, bool isLearner) => AsEtcd(await Do(session => PostgresMembers.Add(session, database!, urls, isLearner ? options.MaxLearners : null)));
 
-    /// <summary>Has others reach a member by other URLs.</summary>
+    /// <summary>Changes the peer URLs of a member.</summary>
     /// <exception cref="EtcdException">There is no such member, another one has one of the URLs, or the database cannot be reached.</exception>
     public Task SetPeerUrls(ulong id, IReadOnlyList<string> urls) => Do(session => PostgresMembers.SetPeerUrls(session, database!, id, urls));
 
-    /// <summary>Lets a learner lead as any other member, when it has almost all that this silo has.</summary>
+    /// <summary>Promotes a learner, so that it can become the leader, if it has nearly caught up with this member.</summary>
     /// <exception cref="EtcdException">There is no such learner, it does not keep up, or the database cannot be reached.</exception>
     public async Task Promote(ulong id, CancellationToken cancellationToken)
     {
@@ -66,7 +66,7 @@ internal sealed class Members(
         await Do(session => PostgresMembers.Promote(session, database, id));
     }
 
-    /// <summary>Whether a member can lead at once: it runs, is no learner, and its disk has room.</summary>
+    /// <summary>Whether a member can become the leader immediately: it is running, is not a learner, and has disk space.</summary>
     /// <exception cref="EtcdException">There is no such member, it is a learner or was never started, or the database cannot be reached.</exception>
     public async Task<bool> CanLead(ulong id, CancellationToken cancellationToken)
     {
@@ -76,8 +76,8 @@ internal sealed class Members(
             : await replicas!.Ask(candidate.Silo, static (replica, token) => replica.Successor(token), Patience, cancellationToken) == id;
     }
 
-    /// <summary>Removes a member: it leads no more from then on, and ends as soon as it sees it.</summary>
-    /// <exception cref="EtcdException">There is no such member, nobody would be left to lead, or the database cannot be reached.</exception>
+    /// <summary>Removes a member. It can no longer be the leader, and exits as soon as it notices.</summary>
+    /// <exception cref="EtcdException">There is no such member, no remaining member could be the leader, or the database cannot be reached.</exception>
     public Task Remove(ulong id) =>
         database is null ? throw OfOnlyMember(id, EtcdError.NotEnoughStartedMembers) : Do(session => PostgresMembers.Remove(session, database, id));
 

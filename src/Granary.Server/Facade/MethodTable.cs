@@ -4,12 +4,12 @@ using Grpc.Core;
 
 namespace Granary.Server.Facade;
 
-/// <summary>Gives each gRPC call to the method that its path names. No path has a pattern, so a table takes the place of ASP.NET's routing.</summary>
+/// <summary>Dispatches each gRPC call by its path. No path has a pattern, so a table replaces ASP.NET's routing.</summary>
 internal sealed class MethodTable
 {
     private readonly FrozenDictionary<string, RouteEndpoint> _methods;
 
-    /// <param name="services">Those of the server.</param>
+    /// <param name="services">The server's services.</param>
     /// <param name="map">Maps the gRPC services.</param>
     public MethodTable(IServiceProvider services, Action<IEndpointRouteBuilder> map)
     {
@@ -22,7 +22,7 @@ internal sealed class MethodTable
                 lean.InFrontOf(method.RoutePattern.RawText!, method.RequestDelegate!), method.RoutePattern, method.Order, method.Metadata, method.DisplayName));
     }
 
-    /// <summary>Finds the method of a call and goes on. A call of no method is answered in etcd's words, before anything else looks at it.</summary>
+    /// <summary>Resolves the method of a call and continues the pipeline. An unknown method gets etcd's error before any later middleware runs.</summary>
     public Task Find(HttpContext context, RequestDelegate next)
     {
         var path = context.Request.Path.Value!;

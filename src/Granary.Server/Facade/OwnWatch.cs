@@ -3,7 +3,7 @@ using Granary.Protos;
 
 namespace Granary.Server.Facade;
 
-/// <summary>A watcher of the server's own services, such as one who waits for a lock.</summary>
+/// <summary>A watcher for the server's own services, such as a lock waiter.</summary>
 internal sealed class OwnWatch(Watches watches, long stream, WatchOutlet outlet) : IAsyncDisposable
 {
     /// <summary>The next response that has events, or null when the watch was canceled: what it needs is compacted, or its caller may not see it.</summary>

@@ -8,20 +8,22 @@ using Granary.Storage.Replicas;
 
 namespace Granary.Server.Facade;
 
-/// <summary>Keeps the store below its quota: what would take it there raises the alarm, which then refuses all that takes space until it is disarmed.</summary>
+/// <summary>
+/// Enforces the storage quota. A request that would reach it raises the alarm, which rejects all writes that need space until it is disarmed.
+/// </summary>
 internal sealed partial class Quota(
     Replica replica, Alarms alarms, Member member, ServerOptions options, TimeProvider time, ILogger<Quota> logger)
 {
-    // What a pair takes beside its key and value, and a lease as a whole.
+    // The estimated overhead of a key-value, and the estimated size of a lease.
     private const int PairBytes = 256;
     private const int LeaseBytes = 64;
 
-    // Asking the store for its size costs more than a write; in between it grows by what was let through.
+    // Measuring the store costs more than a write. Between measurements, the estimate grows by the cost of each admitted request.
     private static readonly TimeSpan SizeAge = TimeSpan.FromMilliseconds(100);
 
     private long _sizeBytes;
 
-    // One raises the alarm, for all who find the store full at the same time.
+    // Only one of the concurrent requests that find the store full raises the alarm.
     private bool _isRaising;
     private long _measuredAt = long.MinValue;
 
@@ -32,7 +34,7 @@ internal sealed partial class Quota(
     public static long CostOf(LeaseGrantRequest _) => LeaseBytes;
 
     /// <param name="cost">Bytes that a request may add to the store.</param>
-    /// <exception cref="EtcdException">There is no room for them.</exception>
+    /// <exception cref="EtcdException">They would exceed the quota.</exception>
     public ValueTask Check(long cost)
     {
         if (cost == 0)

@@ -1,6 +1,6 @@
 namespace Granary.Server.Facade;
 
-/// <summary>Counts what this silo's clients have asked of one range. Plain numbers, which are read when somebody asks.</summary>
+/// <summary>Counts the requests of this member's clients to one key range, in plain integers that are read on demand.</summary>
 internal sealed class RangeLoad
 {
     private long _reads;

@@ -8,8 +8,8 @@ using Grpc.Core;
 namespace Granary.Server.Facade;
 
 /// <summary>
-/// Answers one RangeStream in chunks of one revision, sized by bytes: small first, so that the first pair is there soon.
-/// Only the last chunk has header, count and more.
+/// Serves one RangeStream call in chunks at one revision, sized by bytes. The first chunk is small, so that the first key-value arrives quickly.
+/// Only the last chunk has the fields header, count and more.
 /// </summary>
 internal sealed class RangeStreaming(GrainRouter router, Member member, ServerOptions options)
 {
@@ -38,7 +38,7 @@ internal sealed class RangeStreaming(GrainRouter router, Member member, ServerOp
                 storeRevision = chunk.StoreRevision;
                 pinned.Revision = chunk.Revision;
 
-                // Whether the caller may read all of it is decided once: what changes meanwhile is of a later state.
+                // Permissions are checked once: a change during the stream belongs to a later state.
                 caller = Caller.Server;
             }
 

@@ -8,14 +8,14 @@ using Orleans.Runtime;
 namespace Granary.Server.Facade;
 
 /// <summary>
-/// What a read on a silo that follows waits for: this silo has all that was answered before the read came. The leader is asked once for all
-/// reads that wait, and who comes while it is being asked waits for the next time.
+/// Makes a linearizable read on a follower wait until the follower has every write that was acknowledged before the read arrived. All waiting reads share one
+/// read index request to the leader. A read that arrives while a request is in flight waits for the next one.
 /// </summary>
 internal sealed class ReadBarrier(ILeadership leadership, ICommitLog log, IGrainFactory grains, ServerOptions options)
 {
     private static readonly TimeSpan RetryInterval = TimeSpan.FromMilliseconds(20);
 
-    // A barrier is a hop to the leader and back.
+    // A barrier is one round trip to the leader.
     private const long SlowMilliseconds = 100;
 
     private readonly TimeSpan _patience = options.WriteTimeout ?? TimeSpan.Zero;
@@ -25,13 +25,13 @@ internal sealed class ReadBarrier(ILeadership leadership, ICommitLog log, IGrain
     private long _slow;
     private long _failed;
 
-    /// <summary>How many times it took longer than a read should.</summary>
+    /// <summary>The number of slow read index requests.</summary>
     public long SlowCount => Interlocked.Read(ref _slow);
 
-    /// <summary>How many times it came to nothing.</summary>
+    /// <summary>The number of read index requests that timed out.</summary>
     public long FailedCount => Interlocked.Read(ref _failed);
 
-    /// <exception cref="EtcdException">No leader answers in time.</exception>
+    /// <exception cref="EtcdException">No leader responded in time.</exception>
     public async Task Pass(CancellationToken cancellationToken)
     {
         Task pass;
@@ -46,7 +46,7 @@ internal sealed class ReadBarrier(ILeadership leadership, ICommitLog log, IGrain
         }
         catch (TimeoutException)
         {
-            // It has waited for the time before the one that it was to wait for.
+            // Waiting for the previous request also counts toward this read's timeout.
             throw new EtcdException(EtcdError.Timeout);
         }
     }
@@ -104,7 +104,7 @@ internal sealed class ReadBarrier(ILeadership leadership, ICommitLog log, IGrain
         catch (Exception exception) when (!patience.IsCancellationRequested
             && (exception is OrleansException or TimeoutException or OperationCanceledException || exception is EtcdException { Error: var error } && error == EtcdError.LeaderChanged))
         {
-            // A read changes nothing: it is asked again, whoever leads then.
+            // A read changes nothing, so it is safe to retry on the next leader.
             leadership.NotReached(leader);
             return false;
         }

@@ -4,13 +4,17 @@ using Granary.Server.Configuration;
 
 namespace Granary.Server.Facade;
 
-/// <summary>The bound on write requests. etcd measures the request as it stands in its log, some bytes more than on the wire.</summary>
+/// <summary>
+/// The size limit for write requests. etcd measures a request as it is stored in its log, which is slightly larger than on the wire.
+/// </summary>
 internal sealed class RequestSize(ServerOptions options)
 {
     // Field and length of the request in etcd's record, and the record's own header with its id.
     private const int RecordOverheadBytes = 18;
 
-    /// <summary>What a client may send at all: room for a request that is too large to be told so.</summary>
+    /// <summary>
+    /// The transport's message limit. It has headroom, so that an oversized request can be received and rejected with the proper error.
+    /// </summary>
     public static int MaxMessageBytes(ServerOptions options) => options.MaxRequestBytes + (512 << 10);
 
     /// <exception cref="EtcdException">It is too large.</exception>

@@ -3,7 +3,7 @@ using Granary.Mvcc.Errors;
 
 namespace Granary.Server.Facade;
 
-/// <summary>Refuses at once, while there is no leader, what asks for one by its headers.</summary>
+/// <summary>While there is no leader, immediately rejects calls whose headers require one.</summary>
 internal sealed class RequiredLeader(RequestDelegate next, ILeadership leadership)
 {
     public const string Header = "hasleader";

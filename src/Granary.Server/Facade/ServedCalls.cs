@@ -4,13 +4,13 @@ using Grpc.Core;
 namespace Granary.Server.Facade;
 
 /// <summary>
-/// What every gRPC call has around it: it is counted, gets etcd's words where the library has ended it, and its answer, if it is large, is sent piece by piece.
-/// One step does all three, since each step of its own takes a hundredth of a small call's time.
+/// The middleware around every gRPC call: it counts the call, translates the library's statuses to etcd's, and sends a large response in chunks. One middleware
+/// does all three, because each separate one would add 1% to the duration of a small call.
 /// </summary>
 /// <param name="next">Serves the call.</param>
 /// <param name="metrics">Counts it.</param>
 /// <param name="slow">Logs it if it is slow.</param>
-/// <param name="services">Those of the server. None belongs to one call alone, for which else a scope would be made.</param>
+/// <param name="services">The server's services. None is scoped to a call, so this avoids creating a scope.</param>
 internal sealed class ServedCalls(RequestDelegate next, RpcMetrics metrics, SlowRequests slow, IServiceProvider services)
 {
     public async Task Invoke(HttpContext context)

@@ -11,15 +11,15 @@ using Grpc.Core;
 namespace Granary.Server.Facade;
 
 /// <summary>
-/// Answers one Snapshot: the current state as a database of etcd, in blobs, then the SHA-256 of them. The state is gathered first, one
-/// call at a time, because that takes memory; then it goes out at the client's pace, holding but temporary files.
+/// Serves one Snapshot call: the current state as an etcd database, in blobs, followed by their SHA-256. The state is collected first, by one call at a time
+/// because that takes memory. It is then sent at the client's pace, and the call holds only temporary files.
 /// </summary>
 internal sealed class SnapshotCall(
     Callers callers, Replica replica, Member member, TemporarySpace space, ServerOptions options, LastingCalls lasting, CallErrors errors) : IDisposable
 {
     private const int BlobBytes = 64 << 10;
 
-    // Enough that whoever makes blobs and whoever sends them work for a while before one waits for the other.
+    // Enough for the producer and the sender to work for a while before one waits for the other.
     private const int Buffers = 16;
 
     private readonly SemaphoreSlim _gathering = new(1);
@@ -76,7 +76,7 @@ internal sealed class SnapshotCall(
             empty.Writer.TryWrite(new byte[BlobBytes]);
         }
 
-        // Pages are made and hashed while those before them are on their way.
+        // Pages are produced and hashed while earlier ones are being sent.
         using var ends = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
         var making = Task.Run(() => Make(export, hash, empty.Reader, full.Writer, ends.Token), CancellationToken.None);
         try
@@ -97,7 +97,7 @@ internal sealed class SnapshotCall(
 
         await Send(hash.GetHashAndReset(), 0);
 
-        // The message is on the wire, or copied, when this is done: the blob's memory is used again.
+        // When this completes, the message has been sent or copied, so the blob's buffer can be reused.
         Task Send(ReadOnlyMemory<byte> blob, long remaining) => target.WriteAsync(
             new SnapshotResponse
             {

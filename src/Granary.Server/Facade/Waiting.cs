@@ -8,14 +8,14 @@ using Granary.Protos;
 namespace Granary.Server.Facade;
 
 /// <summary>
-/// What locks and elections have in common: each who wants one has a key of its own below a name, and its turn when no older key
-/// is left. It waits for the one right before it only, so that a release wakes one.
+/// The queue that locks and elections share. Each contender has its own key under a name, and its turn comes when no older key remains. It watches only
+/// its immediate predecessor, so that a release wakes one contender.
 /// </summary>
 internal sealed class Waiting(Keyspace keyspace, KvService kv, Watches watches, GrainRouter router, Leading leading, LeaseService leaseService)
 {
     private const long OwnLeaseSeconds = 60;
 
-    /// <summary>The lease to use: the one that is given, renewed once as a session does when it starts, or a new one that nobody renews.</summary>
+    /// <summary>The lease to use: the given one, renewed once as a session does when it starts, or a new one that is never renewed.</summary>
     public async Task<long> Lease(long given, Caller caller, CancellationToken cancellationToken)
     {
         if (given == 0)
@@ -29,11 +29,11 @@ internal sealed class Waiting(Keyspace keyspace, KvService kv, Watches watches, 
 
     public static ByteString Prefix(ByteString name) => Join(name.Span, "/"u8);
 
-    /// <summary>The key of one who waits: the name, a slash, the lease in hexadecimal.</summary>
+    /// <summary>A contender's key: the name, a slash, and the lease in hexadecimal.</summary>
     public static ByteString Key(ByteString name, long lease) => Join(Prefix(name).Span, Encoding.ASCII.GetBytes(
         lease < 0 ? "-" + ((ulong)-lease).ToString("x", CultureInfo.InvariantCulture) : lease.ToString("x", CultureInfo.InvariantCulture)));
 
-    /// <summary>Puts the key if it is not there; answers the txn's two ops: the put or what is there, and the oldest key below the name.</summary>
+    /// <summary>Puts the key unless it exists. The response has two results: the put or the existing key, and the oldest key under the name.</summary>
     public Task<TxnResponse> Enter(ByteString name, ByteString key, ByteString value, long lease, Caller caller, CancellationToken cancellationToken)
     {
         var oldest = new RequestOp { RequestRange = Oldest(name) };
@@ -84,7 +84,7 @@ internal sealed class Waiting(Keyspace keyspace, KvService kv, Watches watches, 
     {
         while (true)
         {
-            // A token may end while its client waits.
+            // An auth token may expire while its client waits.
             var caller = findCaller();
             var before = await keyspace.Range(
                 new RangeRequest
@@ -121,7 +121,7 @@ internal sealed class Waiting(Keyspace keyspace, KvService kv, Watches watches, 
             },
             caller);
 
-        // Compacted away, seen, or no longer allowed: either way the caller looks again.
+        // Whether the watch is compacted, delivers the deletion or is denied, the caller checks again.
         await watch.Next(cancellationToken);
     }
 }

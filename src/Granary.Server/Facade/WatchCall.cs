@@ -9,14 +9,14 @@ using Grpc.Core;
 
 namespace Granary.Server.Facade;
 
-/// <summary>One Watch rpc: gives its requests to the hub, writes what the hub has put into its outlet, and minds the clock for progress.</summary>
+/// <summary>One Watch RPC: passes its requests to the hub, writes the responses from its send buffer, and runs the progress timer.</summary>
 internal sealed class WatchCall(
     long stream, Func<Caller> findCaller, WatchOutlet outlet, IWatchHubGrain hub, Member member, ServerOptions options, TimeProvider time)
 {
     private static readonly WriteOptions Flushed = new();
     private static readonly WriteOptions Unflushed = new(WriteFlags.BufferHint);
 
-    // What is written before the transport is told to send, when more is at hand.
+    // The number of bytes after which the transport is flushed even if more responses are queued.
     private const int FlushBytes = 32 << 10;
 
     // Ticks of different streams are spread by up to so much of the interval.
@@ -24,7 +24,7 @@ internal sealed class WatchCall(
 
     private Task _ticking = Task.CompletedTask;
 
-    /// <summary>Runs until the client leaves, the outlet fails, or <paramref name="ended"/> is cancelled.</summary>
+    /// <summary>Runs until the client disconnects, the send buffer fails, or <paramref name="ended"/> is canceled.</summary>
     public async Task Run(
         IAsyncStreamReader<WatchRequest> requests, IServerStreamWriter<WatchResponse> responses, CancellationTokenSource ended)
     {
@@ -32,7 +32,7 @@ internal sealed class WatchCall(
         var sending = Send(responses, ended.Token);
         try
         {
-            // A client that has said all that it wants goes on watching.
+            // A client that has closed its request stream continues to watch.
             if (await Task.WhenAny(receiving, sending) == receiving)
             {
                 await receiving;
@@ -139,7 +139,7 @@ internal sealed class WatchCall(
         return responses.WriteAsync(response, cancellationToken);
     }
 
-    /// <summary>Begins the span of a delivery in the trace of the commit that it tells of, linked to it; null when that is not sampled.</summary>
+    /// <summary>Starts a delivery span in the trace of its commit, linked to it; null if the commit is not sampled.</summary>
     private static Activity? StartDelivery(in OutgoingResponse outgoing)
     {
         if (outgoing.CommitTrace is null || !ActivityContext.TryParse(outgoing.CommitTrace, null, out var commit))

@@ -1,7 +1,7 @@
 namespace Granary.Server.Health;
 
-/// <summary>One thing that may be wrong with a server.</summary>
-/// <param name="Name">As etcd has it.</param>
-/// <param name="IsOfLife">Whether a restart may mend it: then /livez asks for it.</param>
-/// <param name="Run">Says what is wrong, or null.</param>
+/// <summary>One health check of a server.</summary>
+/// <param name="Name">The name that etcd uses.</param>
+/// <param name="IsOfLife">Whether a restart may fix a failure; /livez runs only these checks.</param>
+/// <param name="Run">Returns the reason for a failure, or null.</param>
 internal sealed record HealthCheck(string Name, bool IsOfLife, Func<CancellationToken, ValueTask<string?>> Run);

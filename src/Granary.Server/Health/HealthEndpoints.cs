@@ -12,7 +12,7 @@ internal sealed class HealthEndpoints(HealthProbe probe, HealthMetrics metrics)
     private const string Live = "/livez";
     private const string Ready = "/readyz";
 
-    /// <summary>What serves a path, or null.</summary>
+    /// <summary>The handler of a path, or null.</summary>
     public RequestDelegate? Find(string path) => path switch
     {
         "/health" => ServeHealth,

@@ -3,7 +3,7 @@ using System.Diagnostics.Metrics;
 
 namespace Granary.Server.Health;
 
-/// <summary>Counts how often health was asked for, and what was said last.</summary>
+/// <summary>Counts health checks, and records the last result of each.</summary>
 internal sealed class HealthMetrics
 {
     public const string MeterName = "Granary.Health";
@@ -19,7 +19,7 @@ internal sealed class HealthMetrics
         var meter = meters.Create(MeterName);
         _checks = meter.CreateCounter<int>("etcd_server_healthchecks_total", description: "Health checks run.");
 
-        // Counters in all but name: etcd's lack the ending that counters are given.
+        // These are counters, exported as gauges because etcd's names lack the suffix that the exporter adds to counters.
         meter.CreateObservableGauge("etcd_server_health_success", () => Interlocked.Read(ref _successes), description: "Successful /health checks.");
         meter.CreateObservableGauge("etcd_server_health_failures", () => Interlocked.Read(ref _failures), description: "Failed /health checks.");
         meter.CreateObservableGauge(

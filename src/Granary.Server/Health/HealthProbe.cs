@@ -9,7 +9,7 @@ using Granary.Storage.Replicas;
 
 namespace Granary.Server.Health;
 
-/// <summary>Knows how this server is: what its alarms say, whether it can read, whether it can write.</summary>
+/// <summary>Determines this server's health: its alarms, and whether it can read and write.</summary>
 internal sealed class HealthProbe(
     Replica replica, ICommitLog log, ILeadership leadership, Alarms alarms, Keyspace keyspace, IHostApplicationLifetime lifetime, TimeProvider time)
 {
@@ -23,7 +23,7 @@ internal sealed class HealthProbe(
     /// <summary>Why nothing can be written any more, or null: the log failed, or the server stops.</summary>
     public string? Failure => log.Failure ?? (lifetime.ApplicationStopping.IsCancellationRequested ? EtcdError.Stopped.Text : null);
 
-    /// <summary>Whether writes have somebody to order them.</summary>
+    /// <summary>Whether there is a leader to order writes.</summary>
     public bool HasLeader => Failure is null && leadership.IsHeard;
 
     public IReadOnlyList<HealthCheck> Checks =>
@@ -34,10 +34,10 @@ internal sealed class HealthProbe(
         new("non_learner", IsOfLife: false, _ => new(leadership.IsLearner ? "not a voting member" : null)),
     ];
 
-    /// <summary>The kinds of alarm that are up.</summary>
+    /// <summary>The kinds of the active alarms.</summary>
     public IEnumerable<AlarmType> Alarms => alarms.Up().Select(static alarm => alarm.Alarm).Distinct();
 
-    /// <summary>Reads a key; says why that fails, or null.</summary>
+    /// <summary>Reads a key; returns the reason for a failure, or null.</summary>
     public async ValueTask<string?> Read(bool serializable, CancellationToken cancellationToken)
     {
         using var timeout = new CancellationTokenSource(ReadTimeout, time);

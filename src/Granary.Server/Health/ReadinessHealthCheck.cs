@@ -2,7 +2,7 @@ using Microsoft.Extensions.Diagnostics.HealthChecks;
 
 namespace Granary.Server.Health;
 
-/// <summary>What grpc.health says: serving while /readyz is well, with its reason when not.</summary>
+/// <summary>The status for grpc.health: serving while the /readyz checks pass, otherwise the reason for the failure.</summary>
 internal sealed class ReadinessHealthCheck(HealthProbe probe) : IHealthCheck
 {
     public async Task<HealthCheckResult> CheckHealthAsync(HealthCheckContext context, CancellationToken cancellationToken = default)

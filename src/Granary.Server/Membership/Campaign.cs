@@ -7,8 +7,8 @@ using Orleans.Runtime;
 namespace Granary.Server.Membership;
 
 /// <summary>
-/// Makes this process a member of the cluster once its silo is there: it follows whoever leads, or leads. Clients' ports are opened behind it,
-/// when there is a leader and this process has all that was written before; they are closed before it gives leadership up.
+/// Joins the cluster, as a follower or as the leader, once the silo has started. The client ports open afterwards, when there is a leader and this member has
+/// caught up with all earlier writes. They close before it relinquishes leadership.
 /// </summary>
 internal sealed class Campaign(
     PostgresDatabase database, SharedLog log, MemberDirectory members, ReplicaComparison comparison, ILocalSiloDetails silo, SiloFailure failure, ServerOptions options, ILogger<Campaign> logger)
@@ -16,7 +16,7 @@ internal sealed class Campaign(
 {
     private static readonly TimeSpan LookInterval = TimeSpan.FromMilliseconds(100);
 
-    // Nobody is served meanwhile.
+    // No clients are served during the comparison.
     private static readonly TimeSpan ComparisonPatience = TimeSpan.FromMinutes(1);
 
     public async Task StartAsync(CancellationToken cancellationToken)
@@ -59,12 +59,14 @@ internal sealed class Campaign(
         }
     }
 
-    // Also when the time for an orderly end is over: others wait for it.
+    // Relinquish leadership even after the shutdown timeout, because other members are waiting for it.
     public Task StopAsync(CancellationToken cancellationToken) => GiveUp();
 
     private Task GiveUp() => Task.Factory.StartNew(log.Stop, CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default);
 
-    /// <summary>The others have taken this silo for dead, and cannot reach what it leads: one of them is to lead while this process is yet to end.</summary>
+    /// <summary>
+    /// Relinquishes leadership when the silo is declared dead. The others can no longer reach it, and one must take over before this process exits.
+    /// </summary>
     private async Task GiveUpWithSilo()
     {
         await failure.Failed;

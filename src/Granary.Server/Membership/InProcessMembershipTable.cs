@@ -2,7 +2,7 @@ using System.Globalization;
 
 namespace Granary.Server.Membership;
 
-/// <summary>The membership of a cluster of one silo: it lives as long as the process and nobody else asks for it.</summary>
+/// <summary>The membership table of a single-silo cluster. It lives as long as the process, and no other process reads it.</summary>
 internal sealed class InProcessMembershipTable : IMembershipTable
 {
     private readonly Lock _gate = new();

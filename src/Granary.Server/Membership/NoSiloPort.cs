@@ -4,15 +4,15 @@ using Microsoft.AspNetCore.Connections;
 namespace Granary.Server.Membership;
 
 /// <summary>
-/// A silo's listener that nobody can reach: a single silo has nobody to talk to, and whoever could connect to it could call grains past
+/// A silo listener that accepts no connections. A single silo has no peers, and a client that could connect to it could call grains without going through
 /// the facade.
 /// </summary>
 internal sealed class NoSiloPort : IConnectionListenerFactory
 {
-    /// <summary>Puts it in the place of every listener that Orleans would open.</summary>
+    /// <summary>Replaces every listener that Orleans would open.</summary>
     public static void Use(IServiceCollection services)
     {
-        // Their keys are known to Orleans alone.
+        // Their service keys are internal to Orleans.
         var listeners = services.Where(static service => service.IsKeyedService && service.ServiceType == typeof(IConnectionListenerFactory)).ToList();
         if (listeners.Count == 0)
         {

@@ -10,10 +10,10 @@ namespace Granary.Server.Membership;
 internal sealed record PeerEndpoint(IPEndPoint Listen, IPEndPoint Advertised)
 {
     /// <summary>
-    /// Sees to it that nobody listens there yet: Orleans would listen beside them, and the silo that was there first be taken for an earlier
-    /// life of this one, and be ended.
+    /// Checks that no other process listens on the endpoint. Orleans would share the port with it, and the first silo would be taken for an earlier incarnation
+    /// of this one and be terminated.
     /// </summary>
-    /// <exception cref="SettingsException">Somebody does.</exception>
+    /// <exception cref="SettingsException">The endpoint cannot be bound.</exception>
     public void MustBeFree()
     {
         try
@@ -28,7 +28,7 @@ internal sealed record PeerEndpoint(IPEndPoint Listen, IPEndPoint Advertised)
         }
     }
 
-    /// <exception cref="SettingsException">The settings name no such place.</exception>
+    /// <exception cref="SettingsException">The settings specify no usable endpoint.</exception>
     public static PeerEndpoint Of(ServerOptions options)
     {
         var listen = options.ListenPeerUrls.Count == 1 && options.ListenPeerUrls[0].EndPoint is { } endpoint

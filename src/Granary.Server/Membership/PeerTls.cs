@@ -14,8 +14,8 @@ using SiloTlsOptions = Orleans.Connections.Security.TlsOptions;
 namespace Granary.Server.Membership;
 
 /// <summary>
-/// Secures connections between silos: by certificates of an authority, or by those that the members have made themselves and the database that
-/// they share names. Certificates are read again when somebody connects and their files have changed.
+/// Secures connections between silos, either with certificates from a CA or with self-signed ones that the members register in their shared database.
+/// Certificates are reloaded on a new connection if their files have changed.
 /// </summary>
 internal sealed partial class PeerTls
 {
@@ -120,7 +120,7 @@ internal sealed partial class PeerTls
         };
     }
 
-    // Made by the members themselves, of whom there is no authority to vouch for.
+    // The certificates are self-signed, so there is no CA to verify them.
     private bool IsByDatabase => _options.AutoTls && _options.TrustedCaFile is null;
 
     private string? ObjectionByDatabase(X509Certificate2 certificate)

@@ -10,8 +10,8 @@ using Orleans.Runtime;
 namespace Granary.Server.Membership;
 
 /// <summary>
-/// Which silos there are, in the database of the log. Orleans' own table for PostgreSQL asks for scripts to be run by hand before the first
-/// start; this one is made with the others. A row changes only together with the version of them all, as the contract wants it.
+/// Orleans' membership table, in the database of the log. Orleans' own PostgreSQL provider requires scripts to be run manually before the first start; this
+/// table is created with the others. As the contract requires, a row changes only together with the table version.
 /// </summary>
 internal sealed partial class PostgresMembershipTable : IMembershipTable
 {

@@ -2,12 +2,12 @@ using Orleans.Runtime;
 
 namespace Granary.Server.Membership;
 
-/// <summary>Notes that the silo cannot go on, above all because the others have taken it for dead: the server is to end then, and to be started anew.</summary>
+/// <summary>Records a fatal silo error, usually that the other silos have declared this one dead. The server must then exit and be restarted.</summary>
 internal sealed partial class SiloFailure(ILogger<SiloFailure> logger) : IFatalErrorHandler
 {
     private readonly TaskCompletionSource<string> _failed = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
-    /// <summary>Completes with what happened.</summary>
+    /// <summary>Completes with a description of the failure.</summary>
     public Task<string> Failed => _failed.Task;
 
     public bool IsUnexpected(Exception exception) => exception is not (OperationCanceledException or ObjectDisposedException);

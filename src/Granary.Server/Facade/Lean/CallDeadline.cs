@@ -2,16 +2,16 @@ using Grpc.Core;
 
 namespace Granary.Server.Facade.Lean;
 
-/// <summary>Ends a call whose time is over: the client is told at once, however long the service takes to notice its token.</summary>
+/// <summary>Enforces a call's deadline. The client is notified immediately, however long the service takes to observe its token.</summary>
 internal sealed class CallDeadline : IDisposable
 {
     /// <summary>A timer takes no more than 49 days.</summary>
     public static readonly TimeSpan MaxTimeout = TimeSpan.FromDays(49);
 
-    // The gRPC library's words, so that both ways answer alike.
+    // The gRPC library's message, so that both paths respond alike.
     private const string Exceeded = "Deadline Exceeded";
 
-    // A timer may be early by a tick of the system's clock. The client's own is to come first: only then does etcd's Go client tell of its context.
+    // A timer may fire one clock tick early. The client's own timer must fire first: only then does etcd's Go client report its context's error.
     private static readonly TimeSpan Grace = TimeSpan.FromMilliseconds(14);
 
     private readonly Lock _gate = new();
@@ -33,13 +33,13 @@ internal sealed class CallDeadline : IDisposable
     /// <summary>In UTC.</summary>
     public DateTime Time { get; }
 
-    /// <summary>Canceled when the time is over, or the client has left.</summary>
+    /// <summary>Canceled when the deadline passes or the client disconnects.</summary>
     public CancellationToken Token => _over.Token;
 
-    /// <summary>What ends the call; null while there is time. The request must last until it is done.</summary>
+    /// <summary>The task that ends the call; null before the deadline. The request must stay open until it completes.</summary>
     public Task? Expiry { get; private set; }
 
-    /// <summary>Keeps the deadline from ending the call from now on. False if it has: the response is then that of <see cref="Expiry"/>.</summary>
+    /// <summary>Disarms the deadline. False if it has already fired; <see cref="Expiry"/> then owns the response.</summary>
     public bool TryStop()
     {
         lock (_gate)
@@ -48,7 +48,7 @@ internal sealed class CallDeadline : IDisposable
         }
     }
 
-    /// <summary>Begins something on the response, unless that has become the deadline's.</summary>
+    /// <summary>Starts an operation on the response, unless the deadline has fired.</summary>
     public Task UnlessExpired(Func<Task> begin)
     {
         lock (_gate)

@@ -7,19 +7,19 @@ using Grpc.Core;
 namespace Granary.Server.Facade.Lean;
 
 /// <summary>
-/// Serves the ordinary calls of one unary method without the gRPC library: one small message, not compressed and well formed. Every other call goes to the
-/// library with its body unread, so the library alone says what is wrong with a request.
+/// Serves the ordinary calls of one unary method without the gRPC library: one small, uncompressed, well-formed message. Every other call goes to the library
+/// with its body unread, so only the library reports malformed requests.
 /// </summary>
-/// <param name="parser">Of requests.</param>
+/// <param name="parser">The request parser.</param>
 /// <param name="serve">The service's method.</param>
-/// <param name="errors">Gives the status of what it throws.</param>
+/// <param name="errors">Maps the method's exceptions to statuses.</param>
 /// <param name="library">Serves the same method by the library.</param>
 internal sealed class LeanMethod<TRequest, TResponse>(
     MessageParser<TRequest> parser, UnaryServerMethod<TRequest, TResponse> serve, CallErrors errors, RequestDelegate library)
     where TRequest : class, IMessage<TRequest>
     where TResponse : class, IMessage
 {
-    // Far below what any limit refuses. A larger request gains nothing here.
+    // Far below any request size limit. A larger request gains nothing from this path.
     private const int MaxMessageBytes = 64 << 10;
 
     public Task Serve(HttpContext http) => IsOrdinary(http.Request, out var timeout) ? Serve(http, timeout) : library(http);
@@ -37,7 +37,7 @@ internal sealed class LeanMethod<TRequest, TResponse>(
             && (limit.Count == 0 || (GrpcTimeout.TryParse(limit, out timeout) && timeout > TimeSpan.Zero && timeout <= CallDeadline.MaxTimeout));
     }
 
-    // Once the first bytes are there, they tell.
+    // True until the frame header has arrived and shows otherwise.
     private static bool MayBeOrdinary(in ReadOnlySequence<byte> body) =>
         !GrpcFrames.TryReadHeader(body, out var isCompressed, out var size) || (!isCompressed && size <= MaxMessageBytes && body.Length <= GrpcFrames.HeaderBytes + size);
 
@@ -108,7 +108,7 @@ internal sealed class LeanMethod<TRequest, TResponse>(
                 }
                 else
                 {
-                    // The newest bytes stay unexamined: else the library would wait for more.
+                    // Leave the newest bytes unexamined; otherwise the library would wait for more.
                     body.AdvanceTo(bytes.Start, bytes.GetPosition(examined));
                     return null;
                 }
@@ -128,7 +128,7 @@ internal sealed class LeanMethod<TRequest, TResponse>(
         }
         catch (Exception)
         {
-            // Whatever the parser throws, the library has words for it.
+            // The library parses the message again and reports the error.
             return null;
         }
     }

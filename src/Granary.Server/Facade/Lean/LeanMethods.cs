@@ -3,10 +3,10 @@ using Granary.Server.Configuration;
 
 namespace Granary.Server.Facade.Lean;
 
-/// <summary>Knows which methods have a lean way: those that clients call most.</summary>
+/// <summary>Selects the methods that have a fast path: those that clients call most.</summary>
 internal sealed class LeanMethods(KvService kv, CallErrors errors, ServerOptions options)
 {
-    /// <summary>What serves a method.</summary>
+    /// <summary>Returns the handler of a method.</summary>
     /// <param name="path">The method.</param>
     /// <param name="library">Serves it by the gRPC library.</param>
     public RequestDelegate InFrontOf(string path, RequestDelegate library) => path switch
