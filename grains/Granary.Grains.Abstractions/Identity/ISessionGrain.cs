@@ -4,7 +4,9 @@ namespace Granary.Grains.Identity;
 [Alias("Granary.ISessionGrain")]
 public interface ISessionGrain : IGrainWithStringKey
 {
-    /// <summary>Learns of a token that another silo has given; returns when the silo also has what the token rests on.</summary>
+    /// <summary>
+    /// Registers a token that another silo has issued. Returns once this silo has also applied the records that the token depends on.
+    /// </summary>
     [Alias("Add")]
     ValueTask Add(Session session, CancellationToken cancellationToken);
 }

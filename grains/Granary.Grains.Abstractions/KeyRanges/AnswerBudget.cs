@@ -3,18 +3,19 @@ using Granary.Mvcc.Errors;
 namespace Granary.Grains.KeyRanges;
 
 /// <summary>
-/// How much memory the large answers of a silo take together, from when they are read until they are with their clients. One that finds
-/// no room waits, within its caller's deadline, before it is read; what is small is answered without being asked for here.
+/// Limits the total memory of a silo's large responses, from when they are read until they have been sent. If the budget is exhausted, a
+/// large response waits before it is read, within its caller's deadline. Small responses bypass the budget.
 /// </summary>
-/// <param name="maxBytes">Where there is so much or more, no further answer is begun. Those that have begun are finished.</param>
-/// <param name="maxReading">So many are read at a time at most: how large they are is only known when they have been.</param>
-/// <param name="maxWaiting">One more than so many is turned away.</param>
+/// <param name="maxBytes">At or above this many bytes, no further large response is admitted. Admitted responses are completed.</param>
+/// <param name="maxReading">The maximum number of responses that are read concurrently. A response's size is known only after it has been
+/// read.</param>
+/// <param name="maxWaiting">The maximum number of waiting responses. Further ones are rejected.</param>
 public sealed class AnswerBudget(long maxBytes, int maxReading, int maxWaiting = 1000)
 {
-    /// <summary>An answer of no more bytes than this is small.</summary>
+    /// <summary>A response of at most this many bytes is small.</summary>
     public const long SmallBytes = 1 << 20;
 
-    // Arrays of this size are collected by themselves, and not moved.
+    // Arrays of this size are on the large object heap, where they are collected individually and not moved.
     private const int PieceBytes = 1 << 20;
     private const int MaxPieces = 32;
 
@@ -26,13 +27,13 @@ public sealed class AnswerBudget(long maxBytes, int maxReading, int maxWaiting =
     private long _largeCount;
     private long _garbage;
 
-    /// <summary>Bytes that large answers take at this moment.</summary>
+    /// <summary>The bytes that large responses currently use.</summary>
     public long Bytes => Interlocked.Read(ref _bytes);
 
-    /// <summary>How many large answers there have been.</summary>
+    /// <summary>The number of large responses so far.</summary>
     public long LargeCount => Interlocked.Read(ref _largeCount);
 
-    /// <summary>Answers that wait for room at this moment.</summary>
+    /// <summary>The number of responses that are currently waiting for memory.</summary>
     public int WaitingCount
     {
         get
@@ -44,7 +45,7 @@ public sealed class AnswerBudget(long maxBytes, int maxReading, int maxWaiting =
         }
     }
 
-    /// <summary>Forgets the pieces that wait for the next answer.</summary>
+    /// <summary>Releases the chunks that are pooled for later responses.</summary>
     public void ForgetPieces()
     {
         lock (_gate)
@@ -53,7 +54,7 @@ public sealed class AnswerBudget(long maxBytes, int maxReading, int maxWaiting =
         }
     }
 
-    /// <summary>Memory for a part of an answer, of so many bytes at least. What is in it is left from others.</summary>
+    /// <summary>Returns a chunk of at least this size for part of a response. It may contain stale data.</summary>
     internal byte[] TakePiece(int bytes)
     {
         lock (_gate)
@@ -67,7 +68,7 @@ public sealed class AnswerBudget(long maxBytes, int maxReading, int maxWaiting =
         return GC.AllocateUninitializedArray<byte>(Math.Max(bytes, PieceBytes));
     }
 
-    /// <summary>Takes back what nobody refers to any more.</summary>
+    /// <summary>Takes back a chunk that is no longer referenced.</summary>
     internal void GiveBackPiece(byte[] piece)
     {
         lock (_gate)
@@ -89,7 +90,7 @@ public sealed class AnswerBudget(long maxBytes, int maxReading, int maxWaiting =
     {
         lock (_gate)
         {
-            // One that nobody wants any more is told so when it says how large it is.
+            // A disposed reservation passes here, and fails when it reports its size.
             if (share.Bytes == 0 && !share.IsDisposed)
             {
                 if (_waiting.Count > 0 || !HasRoom)
@@ -170,7 +171,10 @@ public sealed class AnswerBudget(long maxBytes, int maxReading, int maxWaiting =
         }
     }
 
-    /// <summary>What is done is garbage, and the collector, which goes by what the machine has, would let it gather.</summary>
+    /// <summary>
+    /// Triggers a collection as finished responses become garbage. The collector goes by the machine's memory and would let them
+    /// accumulate.
+    /// </summary>
     private void Collect(long bytes)
     {
         _garbage += bytes;

@@ -2,14 +2,14 @@ using System.Buffers;
 
 namespace Granary.Grains.KeyRanges;
 
-/// <summary>The bytes of a large answer until they are sent.</summary>
-/// <param name="budget">Keeps the pieces that they are in for the next answer: a collection for every few of them would take as long as reading them.</param>
+/// <summary>Buffers the bytes of a large response until they are sent.</summary>
+/// <param name="budget">Pools the chunks for later responses. A garbage collection after every few responses would take as long as reading them.</param>
 public sealed class AnswerPieces(AnswerBudget budget) : IBufferWriter<byte>
 {
-    // What stands before the pairs of an answer is small.
+    // The fields before a response's key-values are small.
     private const int FirstPieceBytes = 4096;
 
-    // What goes out at once.
+    // The size of each write to the client.
     private const int SentBytes = 64 << 10;
 
     private readonly Queue<(byte[] Bytes, int Length)> _full = new();
@@ -17,13 +17,13 @@ public sealed class AnswerPieces(AnswerBudget budget) : IBufferWriter<byte>
     private int _length;
     private long _heldBytes;
 
-    /// <summary>How many bytes there are.</summary>
+    /// <summary>The number of bytes written.</summary>
     public long Bytes { get; private set; }
 
-    /// <summary>What they take in memory, as far as it has not been given back.</summary>
+    /// <summary>The memory of the chunks that have not been released.</summary>
     internal long HeldBytes => Interlocked.Read(ref _heldBytes);
 
-    /// <summary>The beginning, as far as it is in one piece.</summary>
+    /// <summary>The contiguous bytes at the start of the buffer.</summary>
     public Span<byte> Start => _full.TryPeek(out var first) ? first.Bytes.AsSpan(0, first.Length) : _current.AsSpan(0, _length);
 
     public Memory<byte> GetMemory(int sizeHint = 0)
@@ -46,7 +46,7 @@ public sealed class AnswerPieces(AnswerBudget budget) : IBufferWriter<byte>
         Bytes += count;
     }
 
-    /// <summary>All that there is, part by part. Each part is good until the next one is asked for.</summary>
+    /// <summary>Returns the whole content in parts. Each part is valid until the next one is requested.</summary>
     public IEnumerable<ReadOnlyMemory<byte>> Take()
     {
         EndPiece();
@@ -57,7 +57,7 @@ public sealed class AnswerPieces(AnswerBudget budget) : IBufferWriter<byte>
                 yield return piece.Bytes.AsMemory(at, Math.Min(SentBytes, piece.Length - at));
             }
 
-            // Not where somebody gives up: whoever writes may not know it yet.
+            // Deliberately skipped if the enumeration is abandoned, because the writer may not have noticed the cancellation yet.
             Interlocked.Add(ref _heldBytes, -piece.Bytes.Length);
             budget.GiveBackPiece(piece.Bytes);
         }

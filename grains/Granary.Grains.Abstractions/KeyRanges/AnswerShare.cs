@@ -3,8 +3,8 @@ using Granary.Mvcc.Errors;
 namespace Granary.Grains.KeyRanges;
 
 /// <summary>
-/// What the answer to one call has of an <see cref="AnswerBudget"/>: nothing while it is small. The caller makes it, gives it to the
-/// reading grain of its own silo, and disposes it when the answer is with the client, or when nobody wants it any more.
+/// One call's reservation in an <see cref="AnswerBudget"/>, which is empty while the response is small. The caller creates it, passes it to
+/// the reading grain on its own silo, and disposes it when the response has been sent or is no longer needed.
 /// </summary>
 [GenerateSerializer, Immutable, Alias("Granary.AnswerShare")]
 public sealed class AnswerShare : IDisposable
@@ -15,8 +15,9 @@ public sealed class AnswerShare : IDisposable
     [NonSerialized]
     private readonly AnswerPieces? _pairs;
 
-    /// <param name="budget">Whose share it is.</param>
-    /// <param name="copies">How often the answer is in memory while it is on its way: twice where it is sent as it is, as pairs and as a message.</param>
+    /// <param name="budget">The budget from which memory is reserved.</param>
+    /// <param name="copies">The number of copies of the response in memory while it is sent: normally two, the key-values and the encoded
+    /// message.</param>
     public AnswerShare(AnswerBudget budget, int copies = 2)
         : this(budget, copies, pairs: null)
     {
@@ -27,8 +28,8 @@ public sealed class AnswerShare : IDisposable
     [NonSerialized]
     internal readonly int Copies;
 
-    // What follows is the budget's, and changed by it alone, under its lock. A share goes by reference, to a grain of this silo, and never
-    // over the wire; but Orleans wants to know what it would write.
+    // Only the budget changes the following fields, under its lock. A reservation is passed by reference to a grain on this silo and is
+    // never serialized, but Orleans requires a serializable definition.
     [Id(0)]
     internal long Bytes;
 
@@ -38,31 +39,35 @@ public sealed class AnswerShare : IDisposable
     [NonSerialized]
     internal bool IsDisposed;
 
-    /// <summary>Where the pairs of a large answer to a range go, as they are sent; null if they are to be in the answer.</summary>
+    /// <summary>Receives the encoded key-values of a large range response; null if they belong in the response object.</summary>
     public AnswerPieces? Pairs => _pairs;
 
-    /// <summary>The share of a range whose pairs, if they are many, are sent as they are read.</summary>
+    /// <summary>
+    /// Creates the reservation for a range whose key-values, if there are many, are encoded for sending as they are read.
+    /// </summary>
     public static AnswerShare OfPairs(AnswerBudget budget) => new(budget, copies: 1, new AnswerPieces(budget));
 
-    /// <summary>Memory for the message of the answer.</summary>
+    /// <summary>Creates a buffer for the encoded response.</summary>
     public AnswerPieces NewPieces() => new(_budget);
 
-    /// <summary>Whether the answer is large and has its place.</summary>
+    /// <summary>Whether the response is large and has been admitted to the budget.</summary>
     public bool IsTaken => Interlocked.Read(ref Bytes) > 0;
 
-    /// <summary>Takes a place for a large answer if there is one, or has it already; else <see cref="Take"/> waits for one.</summary>
+    /// <summary>
+    /// Returns true if a large response is admitted now or already was. Otherwise <see cref="Take"/> waits for admission.
+    /// </summary>
     public bool TryTake() => _budget.TryAdmit(this);
 
-    /// <summary>Waits for the place of a large answer.</summary>
-    /// <exception cref="EtcdException">Too many wait already.</exception>
-    /// <exception cref="OperationCanceledException">The caller has left.</exception>
+    /// <summary>Waits until a large response is admitted to the budget.</summary>
+    /// <exception cref="EtcdException">Too many responses are already waiting.</exception>
+    /// <exception cref="OperationCanceledException">The caller canceled the request.</exception>
     public Task Take(CancellationToken cancellationToken) => _budget.WaitForAdmission(this, cancellationToken);
 
     /// <summary>
-    /// Says how many bytes the answer has by now; false when it is large and there is no room for it. Then nothing of it is to be held while its
-    /// caller waits (<see cref="Take"/>): it is read anew.
+    /// Reports the response's size so far. Returns false if it is large and the budget is exhausted. The partial response must then be discarded
+    /// while the caller waits (<see cref="Take"/>), and read again from scratch.
     /// </summary>
-    /// <exception cref="OperationCanceledException">Nobody wants the answer any more.</exception>
+    /// <exception cref="OperationCanceledException">The response is no longer needed.</exception>
     public bool TryGrowTo(long bytes)
     {
         if (bytes > AnswerBudget.SmallBytes && !TryTake())
@@ -75,8 +80,8 @@ public sealed class AnswerShare : IDisposable
     }
 
     /// <summary>
-    /// A callback for one reading of the answer, which is told the bytes of each further piece. It throws a <see cref="NoRoomException"/> where
-    /// <see cref="TryGrowTo"/> returns false.
+    /// Creates a callback for one read of the response, which receives the size of each additional part. It throws a
+    /// <see cref="NoRoomException"/> where <see cref="TryGrowTo"/> returns false.
     /// </summary>
     public Action<long> NewCounter()
     {
@@ -90,11 +95,11 @@ public sealed class AnswerShare : IDisposable
         };
     }
 
-    /// <summary>Says how many bytes the answer has by now.</summary>
-    /// <exception cref="OperationCanceledException">Nobody wants the answer any more.</exception>
+    /// <summary>Reports the response's size so far.</summary>
+    /// <exception cref="OperationCanceledException">The response is no longer needed.</exception>
     public void GrowTo(long bytes) => _budget.Grow(this, bytes);
 
-    /// <summary>Says that the answer has been read: another may be.</summary>
+    /// <summary>Reports that the response has been read, so that another read may start.</summary>
     public void EndReading() => _budget.EndReading(this);
 
     public void Dispose() => _budget.GiveBack(this);

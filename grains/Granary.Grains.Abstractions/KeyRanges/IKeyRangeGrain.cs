@@ -4,17 +4,20 @@ namespace Granary.Grains.KeyRanges;
 [Alias("Granary.IKeyRangeGrain")]
 public interface IKeyRangeGrain : IGrainWithStringKey, IRangeWriter
 {
-    /// <summary>Has it take the writes that wait for it on its silo. It is called when it rests, and goes on by itself while there are any.</summary>
+    /// <summary>
+    /// Wakes the grain to process the writes queued on its silo. It is called when the grain is idle; the grain then continues until the queue is
+    /// empty.
+    /// </summary>
     [Alias("Wake")]
     ValueTask Wake();
 
-    /// <summary>Stops the range between two batches, for one who writes to several ranges. Returns once nothing is in flight.</summary>
-    /// <param name="latch">Names the holder; it was opened in the latch table of this term.</param>
-    /// <param name="cancellationToken">Leaves the queue for the latch.</param>
+    /// <summary>Pauses the range between two batches, for a write that spans several ranges. Returns once nothing is in flight.</summary>
+    /// <param name="latch">Identifies the holder. It was opened in this term's latch table.</param>
+    /// <param name="cancellationToken">Cancels the wait for the latch.</param>
     [Alias("Latch")]
     ValueTask Latch(Guid latch, CancellationToken cancellationToken);
 
-    /// <summary>Lets the range go on. A latch that is not held is no error: it may have expired.</summary>
+    /// <summary>Resumes the range. Releasing a latch that is not held is not an error, because it may have expired.</summary>
     [Alias("Release")]
     ValueTask Release(Guid latch);
 }

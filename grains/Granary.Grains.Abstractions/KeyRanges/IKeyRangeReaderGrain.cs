@@ -8,28 +8,32 @@ namespace Granary.Grains.KeyRanges;
 [Alias("Granary.IKeyRangeReaderGrain")]
 public interface IKeyRangeReaderGrain : IGrainWithIntegerKey
 {
-    /// <summary>The answer; null when it is large and there is no room for it: to be asked for again when the share has been taken.</summary>
-    /// <param name="request">Checked before.</param>
-    /// <param name="caller">Who asks: must be allowed to read all of it.</param>
-    /// <param name="share">Of an answer that may be large; without one it is not asked how large it is.</param>
-    /// <param name="cancellationToken">Leaves the scan.</param>
+    /// <summary>
+    /// Returns the response, or null if it is large and the budget is exhausted. The caller then waits for its reservation and retries.
+    /// </summary>
+    /// <param name="request">The request, already validated.</param>
+    /// <param name="caller">The caller, who must be allowed to read the whole range.</param>
+    /// <param name="share">The reservation for a response that may be large. Without one, the response's size is not checked.</param>
+    /// <param name="cancellationToken">Cancels the scan.</param>
     [Alias("Range")]
     ValueTask<RangeResponse?> Range(RangeRequest request, [Immutable] Caller caller, AnswerShare? share, CancellationToken cancellationToken);
 
-    /// <summary>The next pairs of a range in key order, at the revision that the request names.</summary>
+    /// <summary>Returns the next key-values of a range in key order, at the request's revision.</summary>
     /// <param name="request">Key, end, revision and keys_only are used.</param>
-    /// <param name="caller">Who asks: must be allowed to read all of it, each time.</param>
-    /// <param name="from">The first key to look at; inside the range.</param>
-    /// <param name="maxPairs">At most so many pairs.</param>
-    /// <param name="cancellationToken">Leaves the scan.</param>
+    /// <param name="caller">The caller, who must be allowed to read the whole range. This is checked on each call.</param>
+    /// <param name="from">The first key to scan, which must be inside the range.</param>
+    /// <param name="maxPairs">The maximum number of key-values.</param>
+    /// <param name="cancellationToken">Cancels the scan.</param>
     [Alias("ReadChunk")]
     ValueTask<RangeChunk> ReadChunk(RangeRequest request, [Immutable] Caller caller, ByteString from, int maxPairs, CancellationToken cancellationToken);
 
-    /// <summary>A txn whose operations are all ranges, from one state. Its answer and its share are as those of <see cref="Range"/>.</summary>
+    /// <summary>
+    /// Evaluates a txn that contains only range operations, on one state. The response and the reservation work as in <see cref="Range"/>.
+    /// </summary>
     [Alias("Txn")]
     ValueTask<TxnResponse?> Txn(TxnRequest request, [Immutable] Caller caller, AnswerShare? share, CancellationToken cancellationToken);
 
-    /// <summary>The keys that are attached to a lease, in their order. The answer and its share are as those of <see cref="Range"/>.</summary>
+    /// <summary>Returns the keys attached to a lease, in key order. The response and the reservation work as in <see cref="Range"/>.</summary>
     [Alias("AttachedKeys")]
     ValueTask<IReadOnlyList<ByteString>?> AttachedKeys(long lease, [Immutable] Caller caller, AnswerShare? share, CancellationToken cancellationToken);
 }

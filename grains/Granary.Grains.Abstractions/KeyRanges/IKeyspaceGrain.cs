@@ -5,7 +5,8 @@ using Granary.Protos;
 namespace Granary.Grains.KeyRanges;
 
 /// <summary>
-/// Coordinates what concerns several ranges, or all: one of a term. Its key is the term. Throws as <see cref="IRangeWriter"/> does.
+/// Coordinates operations that affect several or all ranges. There is one per term, and its key is the term. It throws as
+/// <see cref="IRangeWriter"/> does.
 /// </summary>
 [Alias("Granary.IKeyspaceGrain")]
 public interface IKeyspaceGrain : IGrainWithStringKey
@@ -18,23 +19,23 @@ public interface IKeyspaceGrain : IGrainWithStringKey
     [Alias("Txn")]
     ValueTask<TxnResponse?> Txn(TxnRequest request, [Immutable] Caller caller, AnswerShare? share, CancellationToken cancellationToken);
 
-    /// <summary>Ends a lease and deletes its keys at one revision, whichever ranges they are in.</summary>
+    /// <summary>Revokes a lease and deletes its keys at one revision, whichever ranges they are in.</summary>
     [Alias("Revoke")]
     ValueTask<LeaseRevokeResponse> Revoke(LeaseRevokeRequest request, [Immutable] Caller caller, CancellationToken cancellationToken);
 
     [Alias("Compact")]
     ValueTask<CompactionResponse> Compact(CompactionRequest request, [Immutable] Caller caller, CancellationToken cancellationToken);
 
-    /// <summary>Puts an alarm up or down.</summary>
-    /// <returns>The index of a record of the log: who has applied it knows the alarm.</returns>
+    /// <summary>Raises or disarms an alarm.</summary>
+    /// <returns>A log index. A replica that has applied it contains the change.</returns>
     [Alias("SetAlarm")]
     ValueTask<long> SetAlarm(AlarmMember alarm, bool isUp, [Immutable] Caller caller);
 
-    /// <summary>Changes users, roles or the switch of authentication.</summary>
-    /// <param name="request">What is to be changed.</param>
-    /// <param name="hash">The hash of the password in it, if there is one.</param>
-    /// <param name="caller">On whose behalf.</param>
-    /// <param name="cancellationToken">Of the call.</param>
+    /// <summary>Changes users, roles or whether authentication is enabled.</summary>
+    /// <param name="request">The requested change.</param>
+    /// <param name="hash">The hash of the request's password, if it has one.</param>
+    /// <param name="caller">The caller that makes the request.</param>
+    /// <param name="cancellationToken">A token that cancels the call.</param>
     /// <returns>As <see cref="SetAlarm"/>.</returns>
     [Alias("ChangeAuth")]
     ValueTask<long> ChangeAuth([Immutable] AuthRequest request, ByteString hash, [Immutable] Caller caller, CancellationToken cancellationToken);

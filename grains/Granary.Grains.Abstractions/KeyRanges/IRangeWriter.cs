@@ -4,8 +4,8 @@ using Granary.Protos;
 namespace Granary.Grains.KeyRanges;
 
 /// <summary>
-/// Writes to one range of the keyspace, from wherever. Every method throws <see cref="Mvcc.Errors.EtcdException"/>; a cancelled call that was not evaluated
-/// yet is never written.
+/// Writes to one range of the keyspace, from any silo. Every method throws <see cref="Mvcc.Errors.EtcdException"/>. A call that is canceled before it is
+/// evaluated is never written.
 /// </summary>
 public interface IRangeWriter
 {
@@ -13,24 +13,25 @@ public interface IRangeWriter
     ValueTask<PutResponse> Put(PutRequest request, [Immutable] Caller caller, CancellationToken cancellationToken);
 
     /// <summary>Deletes the keys of a range.</summary>
-    /// <param name="request">Checked before.</param>
-    /// <param name="caller">On whose behalf.</param>
-    /// <param name="share">Of an answer that may be large, if the caller is on this silo.</param>
-    /// <param name="cancellationToken">Of the call.</param>
-    /// <returns>Null, and nothing is written, if there is no room for the answer: the caller takes its share and calls again.</returns>
+    /// <param name="request">The request, already validated.</param>
+    /// <param name="caller">The caller that makes the request.</param>
+    /// <param name="share">The reservation for a response that may be large, if the caller is on this silo.</param>
+    /// <param name="cancellationToken">A token that cancels the call.</param>
+    /// <returns>Null if the budget has no memory for the response. Nothing was written; the caller waits for its reservation and
+    /// retries.</returns>
     [Alias("DeleteRange")]
     ValueTask<DeleteRangeResponse?> DeleteRange(DeleteRangeRequest request, [Immutable] Caller caller, AnswerShare? share, CancellationToken cancellationToken);
 
-    /// <summary>Makes a transaction.</summary>
+    /// <summary>Executes a txn.</summary>
     /// <inheritdoc cref="DeleteRange"/>
     [Alias("Txn")]
     ValueTask<TxnResponse?> Txn(TxnRequest request, [Immutable] Caller caller, AnswerShare? share, CancellationToken cancellationToken);
 
-    /// <summary>Writes a lease. Any range can: the log knows if another one was first.</summary>
+    /// <summary>Grants a lease. Any range can do so, because the log detects a conflicting grant from another range.</summary>
     [Alias("Grant")]
     ValueTask<LeaseGrantResponse> Grant(LeaseGrantRequest request, [Immutable] Caller caller, CancellationToken cancellationToken);
 
-    /// <summary>Ends a lease and deletes its keys at one revision. Only where the range is the only one.</summary>
+    /// <summary>Revokes a lease and deletes its keys at one revision. Valid only if this is the only range.</summary>
     [Alias("Revoke")]
     ValueTask<LeaseRevokeResponse> Revoke(LeaseRevokeRequest request, [Immutable] Caller caller, CancellationToken cancellationToken);
 }

@@ -4,8 +4,8 @@ using Granary.Mvcc.Keys;
 namespace Granary.Grains.KeyRanges;
 
 /// <summary>
-/// How the grains of a leader are named: the term is part of the name, so that a new term has new grains at once
-/// and an old one can be told by what it is called.
+/// The keys of a leader's grains. The term is part of the key, so a new term gets new grains immediately, and a grain of an old term is
+/// recognizable by its key.
 /// </summary>
 public static class KeyRangeGrainKey
 {

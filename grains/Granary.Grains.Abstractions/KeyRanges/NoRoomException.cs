@@ -1,4 +1,4 @@
 namespace Granary.Grains.KeyRanges;
 
-/// <summary>A large answer finds no room in the <see cref="AnswerBudget"/>. It never leaves the grain that reads.</summary>
+/// <summary>The <see cref="AnswerBudget"/> has no memory for a large response. This exception never leaves the reading grain.</summary>
 public sealed class NoRoomException() : Exception("The memory budget for large responses is exhausted.");

@@ -5,7 +5,7 @@ using Granary.Protos;
 
 namespace Granary.Grains.KeyRanges;
 
-/// <summary>Which ranges a request needs to itself, in key order: all that it may write or decides on, in every branch.</summary>
+/// <summary>The ranges that a request needs exclusively, in key order: all that it may write or read, in every branch.</summary>
 public static class RangesTouched
 {
     public static IReadOnlyList<RangeId> By(DeleteRangeRequest request, RangeMap map)

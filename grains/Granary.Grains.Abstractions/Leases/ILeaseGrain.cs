@@ -4,35 +4,35 @@ using Granary.Protos;
 namespace Granary.Grains.Leases;
 
 /// <summary>
-/// Owns the times to live of the leases of one slot for one term of leadership. Its key is <see cref="LeaseGrainKey"/>.
-/// Every method throws <see cref="Mvcc.Errors.EtcdException"/>.
+/// Owns the TTLs of one slot's leases for one term of leadership. Its key is <see cref="LeaseGrainKey"/>. Every method throws
+/// <see cref="Mvcc.Errors.EtcdException"/>.
 /// </summary>
 [Alias("Granary.ILeaseGrain")]
 public interface ILeaseGrain : IGrainWithStringKey
 {
-    /// <summary>Activates the grain, so that leases run out even if nobody ever asks for one.</summary>
+    /// <summary>Activates the grain, so that leases expire even if no client ever calls it.</summary>
     [Alias("Start")]
     ValueTask Start();
 
-    /// <summary>Grants the lease of the request's id, which is not 0, with its time to live in seconds, or the shortest there is.</summary>
+    /// <summary>
+    /// Grants a lease with the request's ID, which is not 0, and its TTL in seconds, raised to the minimum TTL if necessary.
+    /// </summary>
     [Alias("Grant")]
     ValueTask<LeaseGrantResponse> Grant(LeaseGrantRequest request, [Immutable] Caller caller, CancellationToken cancellationToken);
 
-    /// <summary>Ends a lease and deletes its keys, all at one revision.</summary>
+    /// <summary>Revokes a lease and deletes its keys, all at one revision.</summary>
     [Alias("Revoke")]
     ValueTask<LeaseRevokeResponse> Revoke(LeaseRevokeRequest request, [Immutable] Caller caller, CancellationToken cancellationToken);
 
-    /// <summary>
-    /// Renews leases. If one has expired, the answer waits until it is revoked: it is never renewed.
-    /// </summary>
+    /// <summary>Renews leases. An expired lease is never renewed; the response waits until it is revoked.</summary>
     [Alias("KeepAlive")]
     ValueTask<LeaseRenewals> KeepAlive([Immutable] long[] ids, [Immutable] Caller caller, CancellationToken cancellationToken);
 
-    /// <summary>What is left of a lease, in whole seconds, and if wanted its keys; -1 when there is no such lease.</summary>
+    /// <summary>Returns a lease's remaining TTL in whole seconds, or -1 if there is no such lease, and optionally its keys.</summary>
     [Alias("TimeToLive")]
     ValueTask<LeaseTimeToLiveResponse> TimeToLive(LeaseTimeToLiveRequest request, [Immutable] Caller caller, CancellationToken cancellationToken);
 
-    /// <summary>All leases of the slot with what is left of each.</summary>
+    /// <summary>Returns all leases of the slot with their remaining time.</summary>
     [Alias("Leases")]
     ValueTask<IReadOnlyList<LeaseRemaining>> Leases([Immutable] Caller caller, CancellationToken cancellationToken);
 }

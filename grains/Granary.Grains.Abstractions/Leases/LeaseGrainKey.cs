@@ -2,10 +2,10 @@ using System.Globalization;
 
 namespace Granary.Grains.Leases;
 
-/// <summary>How the lease grains of a leader are named: by term and slot. A lease belongs to the slot of its id modulo their number.</summary>
+/// <summary>The keys of a leader's lease grains: term and slot. A lease's slot is its ID modulo the number of slots.</summary>
 public static class LeaseGrainKey
 {
-    /// <summary>Slots of leases: so many grains own them all.</summary>
+    /// <summary>The number of lease slots, each of which one grain owns.</summary>
     public const int Slots = 4;
 
     public static int SlotOf(long lease) => (int)((ulong)lease % Slots);

@@ -1,6 +1,6 @@
 namespace Granary.Grains.Replication;
 
-/// <summary>One silo's replica, as the others can look at it. Its key is the silo's address.</summary>
+/// <summary>Lets other silos query one silo's replica. Its key is the silo's address.</summary>
 [Alias("Granary.IReplicaGrain")]
 public interface IReplicaGrain : IGrainWithStringKey
 {
@@ -8,11 +8,15 @@ public interface IReplicaGrain : IGrainWithStringKey
     [Alias("AppliedIndex")]
     ValueTask<long> AppliedIndex(CancellationToken cancellationToken);
 
-    /// <summary>The member that this silo is, if it can lead: it has joined, is no learner, and its disk has room. Else 0.</summary>
+    /// <summary>
+    /// This silo's member ID if it can become the leader: it has joined, is not a learner, and has disk space. Otherwise 0.
+    /// </summary>
     [Alias("Successor")]
     ValueTask<ulong> Successor(CancellationToken cancellationToken);
 
-    /// <summary>A checksum of the pairs at a revision, which is waited for. Null when it is compacted, or the silo has not joined yet.</summary>
+    /// <summary>
+    /// Waits for a revision and returns the hash of the key-values at it. Null if the revision is compacted, or the silo has not joined yet.
+    /// </summary>
     [Alias("HashAt")]
     ValueTask<ReplicaHash?> HashAt(long revision, CancellationToken cancellationToken);
 }

@@ -1,8 +1,9 @@
 namespace Granary.Grains.Replication;
 
-/// <summary>What a replica is at one revision.</summary>
-/// <param name="MemberId">Whose it is.</param>
-/// <param name="Hash">A checksum of its pairs; two of the same pairs that have compacted to the same revision have the same.</param>
-/// <param name="CompactedRevision">To what it had compacted.</param>
+/// <summary>The hash of a replica at one revision.</summary>
+/// <param name="MemberId">The member that owns the replica.</param>
+/// <param name="Hash">The hash of its key-values. It is equal for replicas with the same key-values and the same compacted
+/// revision.</param>
+/// <param name="CompactedRevision">The replica's compacted revision.</param>
 [GenerateSerializer, Immutable, Alias("Granary.ReplicaHash")]
 public sealed record ReplicaHash([property: Id(0)] ulong MemberId, [property: Id(1)] uint Hash, [property: Id(2)] long CompactedRevision);

@@ -2,7 +2,7 @@ using Granary.Mvcc.Auth;
 
 namespace Granary.Grains.Serialization;
 
-/// <summary>Turns a <see cref="Caller"/> into its form between silos and back.</summary>
+/// <summary>Converts a <see cref="Caller"/> to and from its serialized form.</summary>
 [RegisterConverter]
 public sealed class CallerConverter : IConverter<Caller, CallerSurrogate>
 {

@@ -1,6 +1,6 @@
 namespace Granary.Grains.Serialization;
 
-/// <summary>A <see cref="Mvcc.Auth.Caller"/> between silos.</summary>
+/// <summary>The serialized form of a <see cref="Mvcc.Auth.Caller"/>.</summary>
 [GenerateSerializer, Alias("Granary.Caller")]
 public struct CallerSurrogate
 {

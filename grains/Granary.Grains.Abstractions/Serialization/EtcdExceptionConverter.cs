@@ -2,7 +2,7 @@ using Granary.Mvcc.Errors;
 
 namespace Granary.Grains.Serialization;
 
-/// <summary>Turns an <see cref="EtcdException"/> into its form between silos and back.</summary>
+/// <summary>Converts an <see cref="EtcdException"/> to and from its serialized form.</summary>
 [RegisterConverter]
 public sealed class EtcdExceptionConverter : IConverter<EtcdException, EtcdExceptionSurrogate>
 {

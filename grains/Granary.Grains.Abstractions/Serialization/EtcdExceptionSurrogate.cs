@@ -3,7 +3,7 @@ using Grpc.Core;
 
 namespace Granary.Grains.Serialization;
 
-/// <summary>An <see cref="EtcdException"/> between silos.</summary>
+/// <summary>The serialized form of an <see cref="EtcdException"/>.</summary>
 [GenerateSerializer, Alias("Granary.EtcdException")]
 public struct EtcdExceptionSurrogate
 {

@@ -13,8 +13,8 @@ using Orleans.Serialization.WireProtocol;
 namespace Granary.Grains.Serialization;
 
 /// <summary>
-/// Protobuf messages and byte strings as arguments and answers of grain calls. They are treated as immutable:
-/// inside a silo they pass by reference, between silos in their own wire format.
+/// Serializes protobuf messages and byte strings as arguments and results of grain calls. They are treated as immutable: inside a silo they
+/// pass by reference, and between silos in their own wire format.
 /// </summary>
 [Alias("granary-protobuf")]
 public sealed class ProtobufCodec : IGeneralizedCodec, IGeneralizedCopier, ITypeFilter
@@ -39,7 +39,7 @@ public sealed class ProtobufCodec : IGeneralizedCodec, IGeneralizedCopier, IType
             return;
         }
 
-        // The type is always named: one codec serves all of them, and reading does not tell it which one was expected.
+        // The type is always written, because one codec serves all types and is not given the expected type when it reads.
         writer.WriteFieldHeader(fieldIdDelta, typeof(object), value!.GetType(), WireType.LengthPrefixed);
         var bytes = value is ByteString text ? text.Span : ((IMessage)value!).ToByteArray();
         writer.WriteVarUInt32((uint)bytes.Length);

@@ -15,7 +15,7 @@ public static class GrainTrace
 
     public static readonly ActivitySource Source = new(SourceName);
 
-    /// <summary>Begins the span of a grain call, or returns null when the request at work is not sampled.</summary>
+    /// <summary>Starts the span of a grain call, or returns null if the current request is not sampled.</summary>
     public static Activity? StartCall(string name)
     {
         if (Activity.Current is not { Recorded: true } || Source.StartActivity(name, ActivityKind.Client) is not { } span)
@@ -28,7 +28,7 @@ public static class GrainTrace
     }
 
     /// <summary>
-    /// Begins the span of work that nobody asked for, or returns null when it is not sampled. The grain calls that it makes are below it.
+    /// Starts the root span of background work, or returns null if it is not sampled. The grain calls of that work become its children.
     /// </summary>
     public static Activity? StartRoot(string name)
     {
@@ -42,7 +42,7 @@ public static class GrainTrace
         return span;
     }
 
-    /// <summary>Begins work that belongs to no request any more; of the one that is at work only the trace is left.</summary>
+    /// <summary>Clears the request context except for the trace, for work that no longer belongs to the current request.</summary>
     public static void LeaveRequest()
     {
         var trace = RequestContext.Get(Key);
@@ -57,7 +57,7 @@ public static class GrainTrace
     public static ActivityContext Caller() =>
         RequestContext.Get(Key) is string id && ActivityContext.TryParse(id, null, out var context) ? context : default;
 
-    /// <summary>Begins a span of work below <paramref name="caller"/>, or returns null when that is not sampled.</summary>
+    /// <summary>Starts a child span of <paramref name="caller"/>, or returns null if that is not sampled.</summary>
     public static Activity? StartWork(string name, ActivityContext caller) =>
         caller == default ? null : Source.StartActivity(name, ActivityKind.Internal, caller);
 }

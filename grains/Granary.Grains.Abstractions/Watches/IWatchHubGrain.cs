@@ -4,13 +4,13 @@ using Granary.Protos;
 namespace Granary.Grains.Watches;
 
 /// <summary>
-/// Gives one silo's watchers their events. Its key is the silo's address; a watch stream is a number that the silo's registry gave.
-/// Nothing is answered here: every reply goes through the stream's outlet, in order with its events.
+/// Delivers events to one silo's watchers. Its key is the silo's address, and a watch stream is identified by a number from the silo's
+/// registry. The methods return nothing: every response goes through the stream's send buffer, in order with its events.
 /// </summary>
 [Alias("Granary.IWatchHubGrain")]
 public interface IWatchHubGrain : IGrainWithStringKey
 {
-    /// <summary>Creates a watcher on a stream, if its caller may read what it watches; the reply says whether.</summary>
+    /// <summary>Creates a watcher on a stream if the caller may read the watched keys. The response reports the outcome.</summary>
     [Alias("Create")]
     ValueTask Create(long stream, WatchCreateRequest request, [Immutable] Caller caller);
 
@@ -22,15 +22,19 @@ public interface IWatchHubGrain : IGrainWithStringKey
     [Alias("Cancel")]
     ValueTask Cancel(long stream, long watchId);
 
-    /// <summary>Asks for the progress of all watchers of the stream: replied only when none of them is behind or in the future.</summary>
+    /// <summary>
+    /// Requests a progress notification for the whole stream. It is sent only if no watcher is lagging or starts at a future revision.
+    /// </summary>
     [Alias("RequestProgress")]
     ValueTask RequestProgress(long stream);
 
-    /// <summary>Tells the progress of those watchers that want to be told and have had no events since the last time.</summary>
+    /// <summary>
+    /// Sends a progress notification to each watcher that requested them and has had no events since the previous one was due.
+    /// </summary>
     [Alias("NotifyProgress")]
     ValueTask NotifyProgress(long stream);
 
-    /// <summary>Says that the stream's outlet has room again after it had none.</summary>
+    /// <summary>Reports that the stream's send buffer has capacity again after it was full.</summary>
     [Alias("Resume")]
     ValueTask Resume(long stream);
 
