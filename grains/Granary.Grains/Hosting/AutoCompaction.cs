@@ -10,8 +10,8 @@ using Microsoft.Extensions.Logging;
 namespace Granary.Grains.Hosting;
 
 /// <summary>
-/// Compacts by itself, as etcd's two modes do: by time to the revision that was current a period ago, or by number to so many revisions
-/// before the current one.
+/// Compacts automatically, in one of etcd's two modes: periodically, to the revision that was current one retention period ago, or by
+/// revision, to a fixed number of revisions before the current one.
 /// </summary>
 public sealed partial class AutoCompaction(
     Replica replica, ILeadership leadership, IGrainFactory grains, AutoCompactionOptions options, TimeProvider time, ILogger<AutoCompaction> logger) : BackgroundService
@@ -22,7 +22,7 @@ public sealed partial class AutoCompaction(
     private static readonly TimeSpan LongestInterval = TimeSpan.FromHours(1);
     private static readonly TimeSpan RevisionInterval = TimeSpan.FromMinutes(5);
 
-    // The last revision that was compacted to by this one, so that a store at rest is let be.
+    // The last revision that this service compacted to, so that an idle store is not compacted again.
     private long _compacted;
 
     protected override async Task ExecuteAsync(CancellationToken stoppingToken)
@@ -40,11 +40,13 @@ public sealed partial class AutoCompaction(
         }
         catch (OperationCanceledException) when (stoppingToken.IsCancellationRequested)
         {
-            // The server stops.
+            // The server is stopping.
         }
     }
 
-    /// <summary>Notes the revision several times an interval; the oldest note is a period old once there are as many as a period has.</summary>
+    /// <summary>
+    /// Samples the revision several times per interval. Once the samples span a retention period, the oldest is the revision to compact to.
+    /// </summary>
     private async Task ByTime(CancellationToken stoppingToken)
     {
         var interval = options.RetentionPeriod < LongestInterval ? options.RetentionPeriod : LongestInterval;
@@ -61,7 +63,7 @@ public sealed partial class AutoCompaction(
                 var revision = revisions.Dequeue();
                 sinceLast++;
 
-                // At once when the first period is over, then every interval; a compaction that failed is tried again a pause later.
+                // Compact as soon as the first period is over, then once per interval. A failed compaction is retried at the next sample.
                 if (sinceLast == 1 || sinceLast > SamplesPerInterval)
                 {
                     sinceLast = await Compact(revision) ? 1 : 0;
@@ -81,10 +83,10 @@ public sealed partial class AutoCompaction(
         }
     }
 
-    /// <summary>Compacts; false when that failed and is worth another try.</summary>
+    /// <summary>Compacts. Returns false if that failed and should be retried.</summary>
     private async Task<bool> Compact(long revision)
     {
-        // Of several silos the one that leads does it.
+        // In a cluster, only the leader compacts.
         var leader = leadership.Leader;
         if (!leader.IsOwn || revision <= 0 || revision <= Math.Max(_compacted, replica.State.CompactedRevision))
         {
@@ -98,7 +100,7 @@ public sealed partial class AutoCompaction(
         }
         catch (EtcdException exception) when (exception.Error == EtcdError.Compacted)
         {
-            // A client was first.
+            // A client has already compacted this revision.
         }
         catch (Exception exception)
         {

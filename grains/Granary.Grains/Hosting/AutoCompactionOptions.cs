@@ -1,11 +1,11 @@
 namespace Granary.Grains.Hosting;
 
-/// <summary>What a server compacts by itself; at most one of the two.</summary>
+/// <summary>The retention of auto-compaction. At most one of the two settings is used.</summary>
 public sealed record AutoCompactionOptions
 {
-    /// <summary>History of so long stays; zero for all.</summary>
+    /// <summary>How long history is retained; zero to retain all of it.</summary>
     public TimeSpan RetentionPeriod { get; init; }
 
-    /// <summary>So many revisions stay; 0 for all.</summary>
+    /// <summary>The number of revisions to retain; 0 to retain all.</summary>
     public long RetentionRevisions { get; init; }
 }

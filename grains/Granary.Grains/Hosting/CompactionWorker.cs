@@ -13,10 +13,10 @@ namespace Granary.Grains.Hosting;
 public sealed partial class CompactionWorker(
     Replica replica, HistoryHold hold, KeyRangeOptions options, TimeProvider time, ILogger<CompactionWorker> logger) : BackgroundService
 {
-    // So long a compaction waits that met a full disk.
+    // How long a compaction waits after it finds the disk full.
     private static readonly TimeSpan FullDiskWait = TimeSpan.FromSeconds(1);
 
-    // How often it is looked for what other silos have compacted.
+    // How often to check for compactions that were requested through other members.
     private static readonly TimeSpan CheckInterval = TimeSpan.FromSeconds(1);
 
     private readonly PhysicalCompaction _compaction = new(replica, options.CompactionBatchLimit);
@@ -25,13 +25,13 @@ public sealed partial class CompactionWorker(
     private long _lastDone;
     private TaskCompletionSource _finished = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
-    /// <summary>When the last compaction was done, in seconds since 1970; 0 when none was since the start.</summary>
+    /// <summary>When the last compaction finished, in Unix seconds; 0 if none has finished since the start.</summary>
     public long LastDone => Interlocked.Read(ref _lastDone);
 
-    /// <summary>Says that there may be something to remove.</summary>
+    /// <summary>Signals that there may be history to remove.</summary>
     public void Wake() => _wake.Release();
 
-    /// <summary>Waits until nothing unreadable is left.</summary>
+    /// <summary>Waits until all compacted history has been removed.</summary>
     public async Task Finished(CancellationToken cancellationToken)
     {
         while (true)
@@ -70,7 +70,7 @@ public sealed partial class CompactionWorker(
             }
             catch (Exception exception)
             {
-                // What is not removed now is removed by the next compaction, or after a restart.
+                // The next compaction or a restart removes what is left.
                 Log.Failed(logger, exception);
             }
         }
@@ -94,7 +94,7 @@ public sealed partial class CompactionWorker(
             }
             catch (StoreFullException)
             {
-                // Whoever fills the store says so. It goes on by itself when there is room.
+                // The write path reports the full disk. The compaction resumes by itself when there is space.
                 wait = FullDiskWait;
             }
 
@@ -103,12 +103,12 @@ public sealed partial class CompactionWorker(
 
         try
         {
-            // A stop does not wait for it: the store ends it.
+            // Shutdown does not wait for this; the store aborts it.
             await Task.Run(_compaction.Reclaim, stoppingToken).WaitAsync(stoppingToken);
         }
         catch (IOException exception)
         {
-            // What can't be read is gone all the same; its space comes back as the store rewrites its files.
+            // The compacted history is removed regardless. Its disk space is reclaimed as the store rewrites its files.
             Log.NotReclaimed(logger, exception.Message);
         }
         finally

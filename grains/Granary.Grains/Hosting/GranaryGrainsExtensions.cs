@@ -20,10 +20,10 @@ using Orleans.Serialization.Serializers;
 
 namespace Granary.Grains.Hosting;
 
-/// <summary>Puts Granary's grains on a silo.</summary>
+/// <summary>Registers Granary's grains with a silo.</summary>
 public static class GranaryGrainsExtensions
 {
-    /// <summary>Adds the grains; what they work on comes by <see cref="AddGranaryStorage"/>.</summary>
+    /// <summary>Adds the grains. <see cref="AddGranaryStorage"/> adds the storage that they use.</summary>
     public static ISiloBuilder AddGranaryGrains(this ISiloBuilder silo, KeyRangeOptions options)
     {
         var services = silo.Services;
@@ -79,7 +79,7 @@ public static class GranaryGrainsExtensions
         return services;
     }
 
-    /// <summary>Lets protobuf messages be arguments and answers of grain calls.</summary>
+    /// <summary>Allows protobuf messages as arguments and results of grain calls.</summary>
     public static IServiceCollection AddGranarySerialization(this IServiceCollection services)
     {
         services.AddSingleton<ProtobufCodec>();

@@ -5,13 +5,13 @@ using Orleans.GrainDirectory;
 
 namespace Granary.Grains.Identity;
 
-/// <summary>Takes the tokens that other silos give.</summary>
+/// <summary>Receives the tokens that other silos issue.</summary>
 [Reentrant, SiloPlacement, GrainDirectory(HomeDirectory.OfSilos)]
 internal sealed class SessionGrain(ISessions sessions, ILeadership leadership) : Grain, ISessionGrain
 {
     public async ValueTask Add(Session session, CancellationToken cancellationToken)
     {
-        // Before that its user might not be known here, and the token taken for one that has ended.
+        // Until then the token's user might be unknown here, and the token would be treated as invalid.
         await leadership.Caught(session.Index, cancellationToken);
         sessions.Add(session);
     }

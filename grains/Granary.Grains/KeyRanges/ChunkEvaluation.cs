@@ -10,7 +10,7 @@ namespace Granary.Grains.KeyRanges;
 /// <summary>Reads one chunk of a range on one state, in steps of bounded length.</summary>
 internal sealed class ChunkEvaluation : IDisposable
 {
-    // Large values may follow on small ones, by which the number of pairs was chosen.
+    // Large values may follow the small ones from which the number of key-values was chosen.
     private const long MostBytes = 1 << 20;
 
     private readonly ReplicaView _view;
@@ -50,7 +50,7 @@ internal sealed class ChunkEvaluation : IDisposable
         }
     }
 
-    /// <summary>Looks at up to <paramref name="maxEntries"/> further entries, pairs or not; true once the chunk is complete.</summary>
+    /// <summary>Scans up to <paramref name="maxEntries"/> more entries, live or not. Returns true when the chunk is complete.</summary>
     public bool Step(int maxEntries)
     {
         var move = CursorMove.End;

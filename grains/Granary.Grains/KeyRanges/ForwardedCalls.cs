@@ -4,22 +4,22 @@ using Orleans.Runtime;
 namespace Granary.Grains.KeyRanges;
 
 /// <summary>
-/// Sees to it that a write that comes from another silo is made once. When a connection between silos breaks, Orleans may send a call again
-/// that has arrived.
+/// Deduplicates writes that other silos forward. When a connection between silos breaks, Orleans may resend a call that has already
+/// arrived.
 /// </summary>
 public sealed class ForwardedCalls
 {
     private const string Key = "granary-call";
 
-    // More than can be under way between silos while a connection breaks.
+    // More than the calls that can be in flight between silos when a connection breaks.
     private const int Remembered = 100_000;
 
     private readonly Lock _gate = new();
     private readonly HashSet<Guid> _seen = [];
     private readonly Queue<Guid> _order = new();
 
-    /// <summary>Marks the calls that are made from here on as one write, or takes the mark away from them.</summary>
-    /// <param name="isForwarded">Whether they go to another silo.</param>
+    /// <summary>Tags the following calls with the ID of one write, or removes the tag.</summary>
+    /// <param name="isForwarded">Whether the calls go to another silo.</param>
     public static void Mark(bool isForwarded)
     {
         if (isForwarded)
@@ -32,8 +32,8 @@ public sealed class ForwardedCalls
         }
     }
 
-    /// <summary>Notes that the write which is being called for is made now.</summary>
-    /// <exception cref="EtcdException">It was made before; its caller has the other answer, or none.</exception>
+    /// <summary>Records that the current call's write is being executed.</summary>
+    /// <exception cref="EtcdException">The call is a duplicate. Its caller has received the first response, or none.</exception>
     public void MakeOnce()
     {
         if (RequestContext.Get(Key) is not Guid call)

@@ -16,22 +16,22 @@ using Orleans.GrainDirectory;
 namespace Granary.Grains.KeyRanges;
 
 /// <summary>
-/// Owns the writes of one range of the keyspace for one term of leadership: takes what waits as a batch, has it decided,
-/// hands it to the log, answers. One batch is in flight at a time.
+/// Owns the writes of one range of the keyspace for one term of leadership. It takes the queued writes as a batch, evaluates them, appends
+/// them to the log and responds. Only one batch is in flight at a time.
 /// </summary>
 [Reentrant, LeaderPlacement, GrainDirectory(HomeDirectory.OfTerms)]
 internal sealed class KeyRangeGrain : Grain, IKeyRangeGrain
 {
-    // After so many refusals a batch goes on one request at a time: what it relied on of itself no longer matters then.
+    // After this many conflicts a batch is retried one request at a time, which removes the dependencies among its own requests.
     private const int RefusalsBeforeSingles = 3;
     private const int MaxRefusals = 100;
 
-    // The pairs of so many writes are on their way from memory while one is decided.
+    // The key-values of this many writes are being prefetched while one write is evaluated.
     private const int PrefetchedWrites = 4;
 
     private static readonly TimeSpan LongestBatch = TimeSpan.FromMinutes(10);
 
-    // While a silo stops its grains may have something to write still.
+    // While a silo stops, its other grains may still have writes to make.
     private static readonly TimeSpan LastWrites = TimeSpan.FromSeconds(1);
 
     private readonly Replica _replica;
@@ -78,7 +78,7 @@ internal sealed class KeyRangeGrain : Grain, IKeyRangeGrain
 
         try
         {
-            // What is under way goes to its end. A decision sets the pump going, and the pump no longer begins a decision.
+            // Let work in progress finish. A finished evaluation restarts the pump, but the pump starts no new evaluation.
             await _large.Decisions;
             await _pump;
         }
@@ -105,7 +105,7 @@ internal sealed class KeyRangeGrain : Grain, IKeyRangeGrain
 
     public ValueTask Wake()
     {
-        // Not before a call has come: only then is it sure that this activation will be told of its end.
+        // Attach only after a call has arrived. Only then is this activation certain to be notified of its deactivation.
         if (!_isLeaving)
         {
             _writer.Attach(QueuePump);
@@ -128,7 +128,7 @@ internal sealed class KeyRangeGrain : Grain, IKeyRangeGrain
         return default;
     }
 
-    // Otherwise the next activation takes what waits.
+    // Unless the silo is stopping, the next activation takes the queued writes.
     private void FailIfStopping(DeactivationReason reason)
     {
         if (reason.ReasonCode == DeactivationReasonCode.ShuttingDown)
@@ -137,7 +137,7 @@ internal sealed class KeyRangeGrain : Grain, IKeyRangeGrain
         }
     }
 
-    /// <summary>Wakes this activation from any thread, without a message. Nothing of the caller's context goes along.</summary>
+    /// <summary>Wakes this activation from any thread, without a message. The caller's context does not flow to it.</summary>
     private void QueuePump() => GrainContext.Scheduler.QueueAction(PumpIfIdle);
 
     private void PumpIfIdle()
@@ -156,12 +156,12 @@ internal sealed class KeyRangeGrain : Grain, IKeyRangeGrain
         }
         catch (Exception exception)
         {
-            // Whoever waits is told, and the next write wakes the grain again.
+            // Fail the queued writes. The next write wakes the grain again.
             _writer.Queue.FailAll(exception);
         }
     }
 
-    /// <summary>Gets through with all that waits.</summary>
+    /// <summary>Processes all queued work.</summary>
     private async Task TakeAll()
     {
         while (true)
@@ -197,13 +197,13 @@ internal sealed class KeyRangeGrain : Grain, IKeyRangeGrain
 
                 continue;
             }
-            // Nobody calls it while it has work, and it must not be taken for idle.
+            // The grain receives no calls while it has work, and must not be collected as idle.
             DelayDeactivation(LongestBatch);
             await RunAll();
         }
     }
 
-    /// <summary>Gets through with all writes of the batch.</summary>
+    /// <summary>Processes all writes of the batch.</summary>
     private async Task RunAll()
     {
         var most = int.MaxValue;
@@ -215,7 +215,7 @@ internal sealed class KeyRangeGrain : Grain, IKeyRangeGrain
             }
             catch (EtcdException exception) when (exception.Error == EtcdError.RequestTooLarge && most > 1)
             {
-                // Not all of them are: each goes by itself, and the one that is too large is told so.
+                // Not every write is too large. Retry them one by one, so that only the oversized one fails.
                 most = 1;
             }
             catch (EtcdException exception) when (exception.Error == EtcdError.RequestTooLarge)
@@ -236,7 +236,7 @@ internal sealed class KeyRangeGrain : Grain, IKeyRangeGrain
         }
     }
 
-    /// <summary>Decides writes from the first one on and commits them; returns with how many of them it is through.</summary>
+    /// <summary>Evaluates and commits writes from the start of the list. Returns the number of writes processed.</summary>
     private async Task<int> Run(List<PendingWrite> batch, int maxWrites, bool decidesLarge)
     {
         for (var refusals = 0; refusals < MaxRefusals; refusals++)
@@ -270,7 +270,7 @@ internal sealed class KeyRangeGrain : Grain, IKeyRangeGrain
             _metrics.BatchRequests.Record(batch.Count);
             _metrics.Evaluation.Record(Stopwatch.GetElapsedTime(start, decided).TotalSeconds);
 
-            // Who changed nothing may have read what this batch is about to write: all answers wait for the commit.
+            // A request that changed nothing may have read what this batch is about to write, so all responses wait for the commit.
             if (evaluation.IsIdle
                 || await _log.Append(new CommitBatch(evaluation, view.State.AppliedIndex, _term, view.State.Ranges!.Version, null, sampled ?? [])) == AppendOutcome.Committed)
             {
@@ -295,7 +295,7 @@ internal sealed class KeyRangeGrain : Grain, IKeyRangeGrain
         throw new EtcdException(EtcdError.Timeout);
     }
 
-    /// <summary>Commits a large deletion that is decided, between two batches; decides it anew if they have changed what it rests on.</summary>
+    /// <summary>Commits an evaluated large deletion between two batches, or re-evaluates it if they have changed its read set.</summary>
     private async Task Finish(LargeDeletion large)
     {
         var write = large.Write;

@@ -3,7 +3,7 @@ using System.Diagnostics.Metrics;
 
 namespace Granary.Grains.KeyRanges;
 
-/// <summary>What the grains of key ranges measure.</summary>
+/// <summary>The metrics of the key range grains.</summary>
 public sealed class KeyRangeMetrics
 {
     public const string MeterName = "Granary.Grains";
@@ -51,7 +51,7 @@ public sealed class KeyRangeMetrics
 
     internal UpDownCounter<int> ActiveCalls { get; }
 
-    /// <summary>A range was answered that was begun at a timestamp of the stopwatch.</summary>
+    /// <summary>Records a completed range request that started at the given stopwatch timestamp.</summary>
     internal void CountRange(long start)
     {
         _ranges.Add(1);

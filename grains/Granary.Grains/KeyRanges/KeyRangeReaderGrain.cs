@@ -12,7 +12,7 @@ using Orleans.GrainDirectory;
 
 namespace Granary.Grains.KeyRanges;
 
-/// <summary>Reads from this silo's replica. What is short is read in the turn, what is long goes on beside it, in steps.</summary>
+/// <summary>Reads from this silo's replica. A short read runs in the grain's turn; a long one continues outside it, in steps.</summary>
 [StatelessWorker, Reentrant, GrainDirectory(HomeDirectory.OfThisSilo)]
 internal sealed class KeyRangeReaderGrain(Replica replica, ScanSlots slots, KeyRangeMetrics metrics) : Grain, IKeyRangeReaderGrain
 {
@@ -21,7 +21,7 @@ internal sealed class KeyRangeReaderGrain(Replica replica, ScanSlots slots, KeyR
     // What a key takes in memory beyond its bytes.
     private const int KeyOverheadBytes = 56;
 
-    // Of one chunk of a stream.
+    // The entries of one stream chunk that are scanned within the grain's turn.
     private const int EntriesPerTurn = 4096;
 
     public ValueTask<RangeResponse?> Range(RangeRequest request, Caller caller, AnswerShare? share, CancellationToken cancellationToken)
@@ -181,7 +181,7 @@ internal sealed class KeyRangeReaderGrain(Replica replica, ScanSlots slots, KeyR
         }
     }
 
-    // Of a range that has a limit too all keys may be looked at: to sort them, or to count them.
+    // Even a range with a limit may scan all its keys, to sort or count them.
     private static bool IsShort(TxnRequest request) =>
         request.Compare.All(static compare => compare.RangeEnd.IsEmpty)
         && request.Success.Concat(request.Failure).All(static op => op.RequestRange.RangeEnd.IsEmpty);

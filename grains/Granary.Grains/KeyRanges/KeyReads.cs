@@ -8,13 +8,16 @@ using Granary.Storage.Replicas;
 
 namespace Granary.Grains.KeyRanges;
 
-/// <summary>Reads single keys from this silo's replica, on the caller's thread: to call <see cref="IKeyRangeReaderGrain"/> would take as long as all the rest.</summary>
+/// <summary>
+/// Reads single keys from this silo's replica on the caller's thread, because a call to <see cref="IKeyRangeReaderGrain"/> would take as long as the rest of
+/// the request.
+/// </summary>
 public sealed class KeyReads(Replica replica, KeyRangeMetrics metrics)
 {
-    /// <param name="request">A range of one key, checked before.</param>
-    /// <param name="caller">Who asks.</param>
-    /// <param name="cancellationToken">Of the call.</param>
-    /// <exception cref="EtcdException">The caller may not read it, or not at this revision.</exception>
+    /// <param name="request">A request for one key, already validated.</param>
+    /// <param name="caller">The caller that makes the request.</param>
+    /// <param name="cancellationToken">A token that cancels the call.</param>
+    /// <exception cref="EtcdException">The caller may not read the key, or the revision is compacted or in the future.</exception>
     public RangeResponse Range(RangeRequest request, Caller caller, CancellationToken cancellationToken)
     {
         var start = Stopwatch.GetTimestamp();

@@ -16,8 +16,8 @@ using Orleans.GrainDirectory;
 namespace Granary.Grains.KeyRanges;
 
 /// <summary>
-/// Coordinates writes that touch several ranges: holds them still in key order, decides on the state that none of them can change,
-/// commits at one revision, lets them go. And compacts, which concerns all.
+/// Coordinates writes that span several ranges: it latches the ranges in key order, evaluates the write on a state that they cannot change,
+/// commits it at one revision and releases them. It also handles compaction, which affects all ranges.
 /// </summary>
 [Reentrant, LeaderPlacement, GrainDirectory(HomeDirectory.OfTerms)]
 internal sealed class KeyspaceGrain(
@@ -76,7 +76,7 @@ internal sealed class KeyspaceGrain(
         return replica.State.AppliedIndex;
     }
 
-    /// <summary>Writes a request; null, and nothing written, when there is no room for its answer.</summary>
+    /// <summary>Executes a write. Returns null, and writes nothing, if the budget has no memory for its response.</summary>
     private async Task<IMessage?> Coordinate(
         IMessage request, Caller caller, Func<ReplicaView, IReadOnlyList<RangeId>> touched, CancellationToken cancellationToken, Counter<long>? answered = null, AnswerShare? share = null)
     {
@@ -88,7 +88,7 @@ internal sealed class KeyspaceGrain(
         {
             cancellationToken.ThrowIfCancellationRequested();
 
-            // What takes long is decided while the ranges go on, and must still hold once they are stopped.
+            // A large deletion is evaluated while the ranges keep running, and must still be valid once they are latched.
             using var large = write.IsLarge && write.Attempts++ < LargeDeletion.MaxAttempts ? new LargeDeletion(write, replica.View(), options.MaxBatchChanges) : null;
             if (large is not null)
             {
@@ -115,7 +115,7 @@ internal sealed class KeyspaceGrain(
                 cancellationToken.ThrowIfCancellationRequested();
                 write.TryTake();
 
-                // The keys of a lease may have come to be in other ranges while these were being stopped: it is asked of the state that is decided on.
+                // A lease may have gained keys in other ranges while these were being latched, so check again on the state used for the evaluation.
                 using var current = large is null ? replica.View() : null;
                 var decided = current ?? large!.View;
                 if (touched(decided).All(ranges.Contains) && await (large is null ? TryCommit(write, decided, term, latch) : TryCommit(large, term, latch)))

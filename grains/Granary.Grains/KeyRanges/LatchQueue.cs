@@ -1,17 +1,17 @@
 namespace Granary.Grains.KeyRanges;
 
-/// <summary>Those who want one range to stand still, first come first served. Used by the range's grain alone, on its scheduler.</summary>
-/// <param name="latches">Know which have expired.</param>
-/// <param name="checkInterval">How often that is looked up.</param>
+/// <summary>The FIFO queue of latch requests for one range. Only the range's grain uses it, on its scheduler.</summary>
+/// <param name="latches">Determines which latches have expired.</param>
+/// <param name="checkInterval">How often to check for expiry.</param>
 internal sealed class LatchQueue(LatchTable latches, TimeSpan checkInterval)
 {
-    // The first is the holder once _isHeld.
+    // The first request is the holder once _isHeld is set.
     private readonly Queue<Request> _requests = new();
     private bool _isHeld;
 
     public bool IsEmpty => _requests.Count == 0;
 
-    /// <summary>Returns when the range stands still for a latch.</summary>
+    /// <summary>Waits until the range is paused for a latch.</summary>
     public Task Enter(Guid latch, CancellationToken cancellationToken)
     {
         var request = new Request(latch, cancellationToken);
@@ -19,7 +19,7 @@ internal sealed class LatchQueue(LatchTable latches, TimeSpan checkInterval)
         return request.Granted.Task;
     }
 
-    /// <summary>Has the range go on, if it stands still for that latch.</summary>
+    /// <summary>Resumes the range if this latch holds it.</summary>
     public void Release(Guid latch)
     {
         if (_isHeld && _requests.TryPeek(out var holder) && holder.Id == latch)
@@ -60,7 +60,7 @@ internal sealed class LatchQueue(LatchTable latches, TimeSpan checkInterval)
         }
     }
 
-    /// <summary>Fails those who wait; the holder goes on.</summary>
+    /// <summary>Fails the waiting requests. The holder keeps its latch.</summary>
     public void FailAll(Exception exception)
     {
         var holder = _isHeld ? _requests.Dequeue() : null;

@@ -3,8 +3,8 @@ using System.Collections.Concurrent;
 namespace Granary.Grains.KeyRanges;
 
 /// <summary>
-/// The latches of this term: each is open until its holder commits or gives up, or until its deadline, after which
-/// the ranges go on and the log keeps the late commit out. Exactly one of the two happens.
+/// The latches of this term. Each is open until its holder commits or cancels, or until its deadline, after which the ranges resume and the
+/// log rejects the late commit. A latch never both commits and expires.
 /// </summary>
 internal sealed class LatchTable(TimeProvider time)
 {
@@ -19,10 +19,10 @@ internal sealed class LatchTable(TimeProvider time)
         return id;
     }
 
-    /// <summary>Asked by the log: whether the holder may commit. Afterwards the latch can't expire any more.</summary>
+    /// <summary>Called by the log: returns whether the holder may commit. If so, the latch can no longer expire.</summary>
     public bool TryCommit(Guid id) => _latches.TryGetValue(id, out var latch) && latch.TryLeave(Latch.Committed);
 
-    /// <summary>Asked by a range that waits: whether it may go on without the holder.</summary>
+    /// <summary>Called by a latched range: returns whether it may resume without waiting for the holder.</summary>
     public bool TryExpire(Guid id) =>
         !_latches.TryGetValue(id, out var latch) || (time.GetTimestamp() >= latch.Deadline && latch.TryLeave(Latch.Expired));
 

@@ -9,8 +9,8 @@ using Granary.Storage.Replicas;
 namespace Granary.Grains.KeyRanges;
 
 /// <summary>
-/// Writes to a range of this silo. They wait in a queue that this shares with the range's grain, each with its own token and trace, and are answered from there:
-/// a call for each of them would cost as much as deciding it. A grain that rests is woken.
+/// Writes to a range on this silo. Each write waits, with its own cancellation token and trace context, in a queue shared with the range's grain, and is
+/// completed from there. A grain call per write would cost as much as evaluating it. An idle grain is woken.
 /// </summary>
 internal sealed class OwnRangeWriter(
     IKeyRangeGrain grain, WriteQueue queue, Replica replica, ICommitLog log, ForwardedCalls forwarded, KeyRangeMetrics metrics) : IRangeWriter
@@ -19,7 +19,7 @@ internal sealed class OwnRangeWriter(
 
     public WriteQueue Queue => queue;
 
-    /// <summary>Has the grain's activation woken in a quicker way than by a call, until <see cref="Detach"/>.</summary>
+    /// <summary>Registers a faster way than a grain call to wake the activation, until <see cref="Detach"/>.</summary>
     public void Attach(Action wake) => _wakeActivation = wake;
 
     public ValueTask<PutResponse> Put(PutRequest request, Caller caller, CancellationToken cancellationToken) =>
@@ -37,10 +37,10 @@ internal sealed class OwnRangeWriter(
     public ValueTask<LeaseRevokeResponse> Revoke(LeaseRevokeRequest request, Caller caller, CancellationToken cancellationToken) =>
         Write<LeaseRevokeResponse>(request, caller, request.CalculateSize(), cancellationToken)!;
 
-    /// <summary>Leaves what waits to the next activation of the grain.</summary>
+    /// <summary>Leaves the queued writes to the grain's next activation.</summary>
     public void Detach()
     {
-        // In this order: whoever still wakes the old activation has a write in the queue by now.
+        // The order matters: a caller that still wakes the old activation has already enqueued its write.
         _wakeActivation = null;
         if (!queue.TryRest())
         {
@@ -48,7 +48,7 @@ internal sealed class OwnRangeWriter(
         }
     }
 
-    /// <summary>Writes a request; null, and nothing written, when there is no room for its answer.</summary>
+    /// <summary>Executes a write. Returns null, and writes nothing, if the budget has no memory for its response.</summary>
     private async ValueTask<T?> Write<T>(
         IMessage request, Caller caller, int sizeBytes, CancellationToken cancellationToken, Counter<long>? answered = null, AnswerShare? share = null)
         where T : class, IMessage
@@ -94,7 +94,7 @@ internal sealed class OwnRangeWriter(
         }
         catch (Exception exception)
         {
-            // Nobody will take them: this silo stops, or has no room for the grain. They are not written.
+            // No grain will take the writes, because this silo is stopping or has no capacity for the grain. They are not written.
             queue.FailAll(exception);
         }
     }

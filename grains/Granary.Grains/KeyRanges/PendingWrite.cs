@@ -6,7 +6,9 @@ using Granary.Protos;
 
 namespace Granary.Grains.KeyRanges;
 
-/// <summary>One write that waits for its batch, and then for the answer. Who leaves before it is taken into a batch can be sure that it is not written.</summary>
+/// <summary>
+/// A write that waits for its batch, and then for its response. If the caller cancels before a batch takes it, it is guaranteed not to be written.
+/// </summary>
 internal sealed class PendingWrite : IDisposable
 {
     private const int Queued = 0;
@@ -24,13 +26,14 @@ internal sealed class PendingWrite : IDisposable
     private IMessage? _answer;
     private Exception? _error;
 
-    /// <param name="request">What is to be written.</param>
-    /// <param name="caller">On whose behalf.</param>
+    /// <param name="request">The write request.</param>
+    /// <param name="caller">The caller that makes the request.</param>
     /// <param name="sizeBytes">Bytes of the request.</param>
-    /// <param name="trace">Of the request.</param>
+    /// <param name="trace">The request's trace context.</param>
     /// <param name="metrics">Counts the write if it is cancelled in the queue.</param>
-    /// <param name="cancellationToken">Of the call.</param>
-    /// <param name="share">Of an answer that may be large; if it finds no room the write comes to a <see cref="NoRoomException"/>, and to nothing else.</param>
+    /// <param name="cancellationToken">A token that cancels the call.</param>
+    /// <param name="share">The reservation for a response that may be large. If the budget is exhausted, the write has no effect and fails with a
+    /// <see cref="NoRoomException"/>.</param>
     public PendingWrite(
         IMessage request, Caller caller, int sizeBytes, ActivityContext trace, KeyRangeMetrics metrics, CancellationToken cancellationToken, AnswerShare? share = null)
     {
@@ -51,7 +54,7 @@ internal sealed class PendingWrite : IDisposable
     /// <summary>Whether it was found to be too large for a batch.</summary>
     public bool IsLarge { get; private set; }
 
-    /// <summary>How often it was decided beside the batches, in vain.</summary>
+    /// <summary>The number of optimistic attempts to evaluate it concurrently with the batches.</summary>
     public int Attempts { get; set; }
 
     /// <summary>The trace of the request, if it is sampled.</summary>
@@ -59,10 +62,12 @@ internal sealed class PendingWrite : IDisposable
 
     public Task<IMessage> Completion => _completion.Task;
 
-    /// <summary>Takes the write into a batch; false when its caller has left, and then it must not be written.</summary>
+    /// <summary>Takes the write into a batch. Returns false if its caller has canceled, in which case it must not be written.</summary>
     public bool TryTake() => Interlocked.CompareExchange(ref _state, Taken, Queued) == Queued;
 
-    /// <summary>Decides the request; what comes out is kept until the batch is committed. False when it is too large for the batch.</summary>
+    /// <summary>
+    /// Evaluates the request and keeps the result until the batch is committed. Returns false if it is too large for the batch.
+    /// </summary>
     public bool TryDecide(BatchEvaluation evaluation)
     {
         (_answer, _error) = (null, null);
@@ -86,7 +91,7 @@ internal sealed class PendingWrite : IDisposable
         return true;
     }
 
-    /// <summary>Gives the caller what was decided.</summary>
+    /// <summary>Completes the caller's task with the result of the evaluation.</summary>
     public void Answer()
     {
         if (_answer is not null)
@@ -114,7 +119,7 @@ internal sealed class PendingWrite : IDisposable
             _metrics.Cancelled.Add(1);
         }
 
-        // One that is in a batch goes on. Its caller does not wait for that: the log may stand still.
+        // A write that is already in a batch continues. Its caller does not wait for it, because the log may be stalled.
         _completion.TrySetCanceled(_cancellationToken);
     }
 }

@@ -5,7 +5,7 @@ using Orleans;
 
 namespace Granary.Grains.KeyRanges;
 
-/// <summary>How the ranges of this silo are written to, by the keys of their grains. Those of earlier terms stay: they are small, and a late call may still come to one.</summary>
+/// <summary>The writers of this silo's ranges, by grain key. Writers of earlier terms are kept: they are small, and a late call may still reach one.</summary>
 public sealed class RangeWriters(IGrainFactory grains, Replica replica, ICommitLog log, ForwardedCalls forwarded, KeyRangeOptions options, KeyRangeMetrics metrics)
 {
     private readonly ConcurrentDictionary<string, OwnRangeWriter> _writers = new();

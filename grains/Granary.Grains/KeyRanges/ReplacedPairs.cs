@@ -4,13 +4,16 @@ using Granary.Storage.Replicas;
 
 namespace Granary.Grains.KeyRanges;
 
-/// <summary>Brings near the pairs that a write will replace. The range's grain decides one write after the other, and would wait for each pair in turn.</summary>
+/// <summary>
+/// Loads the versions that a write will replace ahead of time. The range's grain evaluates writes one at a time, and would otherwise wait for each version in
+/// turn.
+/// </summary>
 internal static class ReplacedPairs
 {
-    // A pair is mostly as large as the one that replaces it, and the store keeps no large ones at hand.
+    // A version is usually as large as the one that replaces it, and the store does not cache large ones.
     private const int MaxValueBytes = 32 << 10;
 
-    /// <summary>From the disk into memory. For the caller's thread, before the write waits for its batch.</summary>
+    /// <summary>Loads from disk into memory. Call it on the caller's thread, before the write waits for its batch.</summary>
     public static void Preload(Replica replica, IMessage request)
     {
         if (request is PutRequest or TxnRequest)
@@ -20,7 +23,10 @@ internal static class ReplacedPairs
         }
     }
 
-    /// <summary>From memory to the processor. For the grain, right before it decides: the processor keeps little, and not for long.</summary>
+    /// <summary>
+    /// Prefetches from memory into the CPU cache. The grain calls it right before the evaluation, because that cache holds little, and not
+    /// for long.
+    /// </summary>
     public static void Prefetch(ReplicaView view, IMessage request) => ForEach(request, view, static (view, key) => view.Prefetch(key));
 
     private static void ForEach(IMessage request, ReplicaView view, Action<ReplicaView, ByteString> bring)

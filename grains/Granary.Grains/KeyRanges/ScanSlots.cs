@@ -3,16 +3,16 @@ using Granary.Mvcc.Errors;
 namespace Granary.Grains.KeyRanges;
 
 /// <summary>
-/// How many long scans of a silo run at a time: a scan takes a core, and its answer grows in memory as a whole. Those that find no slot wait
-/// their turn; beyond a bound they are turned away.
+/// Limits the concurrent long scans of a silo, because each occupies a CPU and builds its whole response in memory. Scans that find no slot
+/// are queued, and rejected once the queue is full.
 /// </summary>
 internal sealed class ScanSlots(int running, int maxWaiting) : IDisposable
 {
     private readonly SemaphoreSlim _slots = new(running);
     private int _waiting;
 
-    /// <exception cref="EtcdException">Too many wait already.</exception>
-    /// <exception cref="OperationCanceledException">The caller has left.</exception>
+    /// <exception cref="EtcdException">Too many scans are already waiting.</exception>
+    /// <exception cref="OperationCanceledException">The caller canceled the request.</exception>
     public async ValueTask<Slot> Take(CancellationToken cancellationToken)
     {
         if (Interlocked.Increment(ref _waiting) > maxWaiting)
@@ -34,7 +34,7 @@ internal sealed class ScanSlots(int running, int maxWaiting) : IDisposable
 
     public void Dispose() => _slots.Dispose();
 
-    /// <summary>A place among those that run; given back when it is disposed.</summary>
+    /// <summary>The slot of a running scan, released when it is disposed.</summary>
     public readonly struct Slot(SemaphoreSlim slots) : IDisposable
     {
         public void Dispose() => slots.Release();

@@ -5,16 +5,16 @@ using Granary.Mvcc.Evaluation;
 
 namespace Granary.Grains.KeyRanges;
 
-/// <summary>What a write has to pass on the leader's silo before it is decided, wherever it came from.</summary>
+/// <summary>The checks that every write, local or forwarded, must pass on the leader before it is evaluated.</summary>
 internal static class WriteAdmission
 {
-    /// <exception cref="EtcdException">This process does not lead for certain, or its disk has no room for what takes space.</exception>
+    /// <exception cref="EtcdException">Leadership cannot be confirmed, or the disk is full and the write needs space.</exception>
     public static async ValueTask Admit(this ICommitLog log, IMessage request, CancellationToken cancellationToken)
     {
-        // What comes to nothing says something about now as well.
+        // Even a write that changes nothing reports on the current state.
         await log.Prove(cancellationToken);
 
-        // The disk may be full before the quota is reached, by others' files as well. Deletions and compactions go on.
+        // The disk may fill up before the quota is reached, also with other programs' files. Deletions and compactions are still admitted.
         EtcdException.ThrowIf(log.Shortage is not null && AlarmRules.TakesSpace(request) ? EtcdError.NoSpace : null);
     }
 }

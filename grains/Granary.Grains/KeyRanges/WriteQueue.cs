@@ -3,8 +3,8 @@ using Granary.Mvcc.Errors;
 namespace Granary.Grains.KeyRanges;
 
 /// <summary>
-/// Writes in the order in which they came. Bounded in number and bytes, so that a stalled log pushes back on clients; the last one may go beyond
-/// the bytes, since a single write may be larger than they are. Any thread adds to it; the range's grain alone takes from it.
+/// A FIFO queue of writes. It is bounded in count and bytes, so that a stalled log applies backpressure to clients. The last write may exceed
+/// the byte limit, because a single write may be larger than the limit. Any thread may enqueue; only the range's grain dequeues.
 /// </summary>
 internal sealed class WriteQueue(int maxRequests, long maxBytes, int maxBatchBytes, KeyRangeMetrics metrics)
 {
@@ -14,7 +14,7 @@ internal sealed class WriteQueue(int maxRequests, long maxBytes, int maxBatchByt
     private bool _rests = true;
 
     /// <summary>Adds a write.</summary>
-    /// <returns>Whether the grain rests, and has to be woken by the caller.</returns>
+    /// <returns>Whether the grain is idle, so that the caller must wake it.</returns>
     /// <exception cref="EtcdException">The queue is full.</exception>
     public bool Enqueue(PendingWrite write)
     {
@@ -35,7 +35,7 @@ internal sealed class WriteQueue(int maxRequests, long maxBytes, int maxBatchByt
         return rests;
     }
 
-    /// <summary>Lets the grain rest until it is woken; false when something waits.</summary>
+    /// <summary>Marks the grain as idle until it is woken. Returns false if writes are queued.</summary>
     public bool TryRest()
     {
         lock (_gate)
@@ -44,7 +44,7 @@ internal sealed class WriteQueue(int maxRequests, long maxBytes, int maxBatchByt
         }
     }
 
-    /// <summary>The next batch: in order, without those whose caller has left, one write at least.</summary>
+    /// <summary>Takes the next batch in order, and drops canceled writes. The size limit never excludes the first write.</summary>
     public void TakeBatch(List<PendingWrite> batch)
     {
         var bytes = 0;
@@ -72,7 +72,7 @@ internal sealed class WriteQueue(int maxRequests, long maxBytes, int maxBatchByt
         metrics.Dropped.Add(dropped);
     }
 
-    /// <summary>Ends all that waits. The grain has to be woken for what comes next.</summary>
+    /// <summary>Fails all queued writes. The next write must wake the grain.</summary>
     public void FailAll(Exception exception)
     {
         PendingWrite[] writes;

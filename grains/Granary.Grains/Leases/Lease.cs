@@ -1,19 +1,19 @@
 namespace Granary.Grains.Leases;
 
-/// <summary>The time of one lease.</summary>
+/// <summary>The timer of one lease.</summary>
 internal sealed class Lease(long id, long ttlSeconds)
 {
     public long Id => id;
 
     public long TtlSeconds => ttlSeconds;
 
-    /// <summary>The timestamp at which it runs out.</summary>
+    /// <summary>The timestamp at which the lease expires.</summary>
     public long Deadline { get; set; }
 
-    /// <summary>Its time was over once: it is never renewed, only revoked.</summary>
+    /// <summary>Whether the lease has expired. It is then never renewed, only revoked.</summary>
     public bool HasExpired { get; set; }
 
-    /// <summary>It could not be revoked, and that has been told.</summary>
+    /// <summary>Whether a failure to revoke the lease has been logged.</summary>
     public bool IsStuck { get; set; }
 
     public bool IsGone { get; set; }

@@ -16,26 +16,27 @@ using Orleans.Runtime;
 namespace Granary.Grains.Leases;
 
 /// <summary>
-/// Decides when the leases of its slot are renewed and when they expire. It deletes no key itself: granting, revoking and expiring are
-/// writes like any other. A new term, and so a new grain, gives every lease its full time.
+/// Renews and expires the leases of its slot. It deletes no key itself: grants, revocations and expiries are ordinary writes. A new term
+/// has a new grain, which gives every lease its full TTL.
 /// </summary>
 [Reentrant, KeepAlive, LeaderPlacement, GrainDirectory(HomeDirectory.OfTerms)]
 internal sealed partial class LeaseGrain(
     Replica replica, ICommitLog log, RangeWriters writers, ILeadership leadership, TimeProvider time, LeaseMetrics metrics, ILogger<LeaseGrain> logger)
     : Grain, ILeaseGrain, IDisposable
 {
-    // Below it a client could hardly renew in time; etcd's at its default election timeout.
+    // A client could hardly renew a shorter lease in time. This is etcd's minimum at its default election timeout.
     private const long ShortestTtlSeconds = 2;
 
     private const int MaxRevocationsAtATime = 1000;
 
-    // No lease is shorter, so none that is granted meanwhile is missed; and so often that only a pause is longer unseen.
+    // Shorter than any TTL, so a lease granted during the wait is not missed, and short enough that only a pause leaves the clock unchecked
+    // for longer.
     private static readonly TimeSpan LongestWait = LeaseTimers.LongestUnseen / 2;
 
-    // After so long without proof that this process leads all leases begin anew.
+    // After this long without confirmed leadership, all leases restart with their full TTL.
     private static readonly TimeSpan LongestCutOff = TimeSpan.FromSeconds(ShortestTtlSeconds);
 
-    // When the log stands still for longer than a call waits, a lease may be granted that this grain is never told of.
+    // If the log stalls for longer than a call waits, a lease may be granted without this grain being notified.
     private static readonly TimeSpan UnansweredPatience = TimeSpan.FromMinutes(10);
 
     private readonly LeaseTimers _timers = new(time, metrics);
@@ -47,7 +48,7 @@ internal sealed partial class LeaseGrain(
     private long _term;
     private int _slot;
 
-    // When a grant has ended without an answer, and what was applied by then.
+    // When a grant last ended with an unknown outcome, and the applied index at that time.
     private (long At, long AppliedIndex)? _unanswered;
 
     public override Task OnActivateAsync(CancellationToken cancellationToken)
@@ -75,7 +76,7 @@ internal sealed partial class LeaseGrain(
         var effective = request.TTL >= ShortestTtlSeconds ? request : new LeaseGrantRequest { ID = request.ID, TTL = ShortestTtlSeconds };
         cancellationToken.ThrowIfCancellationRequested();
 
-        // Whether its caller stays or not: a lease that is granted must run out one day.
+        // This continues even if the caller cancels, because a granted lease must expire eventually.
         return await GrantAndTrack(effective, caller).WaitAsync(cancellationToken);
     }
 
@@ -134,7 +135,7 @@ internal sealed partial class LeaseGrain(
             return response;
         }
 
-        // One that has just been granted has its time in full.
+        // A lease that was just granted has no timer yet, and has its full TTL.
         var remaining = _timers.Find(request.ID) is { } lease ? _timers.Remaining(lease) : TimeSpan.FromSeconds(granted);
         response.TTL = Math.Max(0, (long)remaining.TotalSeconds);
         response.GrantedTTL = granted;
@@ -150,14 +151,16 @@ internal sealed partial class LeaseGrain(
 
     private bool IsOfLeader => leadership.Leader is { IsOwn: true } leader && leader.Term == _term;
 
-    /// <summary>What is promised here must not be what another leader knows better, nor the grain of a later term on this silo.</summary>
+    /// <summary>
+    /// Confirms leadership in this grain's term. Another leader, or a later term's grain on this silo, may have newer lease state.
+    /// </summary>
     private async ValueTask MustLead(CancellationToken cancellationToken)
     {
         await log.Prove(cancellationToken);
         EtcdException.ThrowIf(IsOfLeader ? null : EtcdError.LeaderChanged);
     }
 
-    /// <summary>Refuses whoever is no user, or lacks a right to the keys that are attached to one of the leases.</summary>
+    /// <summary>Rejects a caller that is not a user, or lacks permission for the keys attached to one of the leases.</summary>
     private void CheckAttached(Caller caller, IEnumerable<long> ids, Func<Access, IKeyspaceView, long, EtcdError?> check)
     {
         using var view = replica.View();
@@ -187,7 +190,7 @@ internal sealed partial class LeaseGrain(
             throw;
         }
 
-        // Whoever could not wait for the answer may have revoked it since.
+        // A client that did not wait for the response may have revoked the lease in the meantime.
         if (_writes.IsGranted(request.ID))
         {
             _timers.Add(request.ID, request.TTL);
@@ -212,7 +215,7 @@ internal sealed partial class LeaseGrain(
 
     private async Task Expire()
     {
-        // Nobody's request: what made the grain does not own what it does from now on.
+        // This is background work, and must not inherit the context of the request that activated the grain.
         RequestContext.Clear();
         var running = new HashSet<Task>();
         long? cutOff = null;
@@ -220,14 +223,14 @@ internal sealed partial class LeaseGrain(
         {
             if (!IsOfLeader)
             {
-                // Another leader has given all leases their full time.
+                // A later leader has given all leases their full TTL.
                 DeactivateOnIdle();
                 break;
             }
 
             if (!log.IsLeading)
             {
-                // Nobody can renew a lease, and another leader would give each its full time.
+                // No client can renew a lease now, and a new leader would give each its full TTL.
                 cutOff ??= time.GetTimestamp();
                 _timers.StandStill();
                 await Rest();
@@ -236,7 +239,7 @@ internal sealed partial class LeaseGrain(
 
             if (cutOff is { } since)
             {
-                // Those who could not renew for long are given time to find their way back. Not after each moment: a lease that nobody renews must end.
+                // After a long outage, give clients time to reconnect. Not after a brief one, because a lease that is not renewed must still expire.
                 if (time.GetElapsedTime(since) > LongestCutOff)
                 {
                     _timers.RenewAll();
@@ -266,7 +269,7 @@ internal sealed partial class LeaseGrain(
         await Task.WhenAll(running);
     }
 
-    /// <summary>Waits as long as the clock may go unseen; not at all once the grain goes.</summary>
+    /// <summary>Waits until the next clock check is due. Returns immediately once the grain is deactivating.</summary>
     private ConfiguredTaskAwaitable Rest() => Task.Delay(LongestWait, time, _deactivating.Token).ConfigureAwait(
         ConfigureAwaitOptions.SuppressThrowing | ConfigureAwaitOptions.ContinueOnCapturedContext);
 
@@ -298,7 +301,7 @@ internal sealed partial class LeaseGrain(
         }
         catch (EtcdException exception) when (exception.Error == EtcdError.LeaseNotFound)
         {
-            // A client was faster.
+            // A client revoked the lease first.
         }
         catch (Exception exception)
         {

@@ -3,7 +3,7 @@ using Granary.Grains.KeyRanges;
 
 namespace Granary.Grains.Leases;
 
-/// <summary>What the lease grains measure.</summary>
+/// <summary>The metrics of the lease grains.</summary>
 public sealed class LeaseMetrics
 {
     public LeaseMetrics(IMeterFactory meters)

@@ -5,8 +5,8 @@ using Microsoft.Extensions.Logging;
 namespace Granary.Grains.Leases;
 
 /// <summary>
-/// Calls the lease grains into being when this silo begins to lead. They are not left to wait for a caller: what is in the store runs out
-/// from then on.
+/// Activates the lease grains when this silo becomes the leader. They must not wait for a caller, because the stored leases start to expire
+/// from that moment.
 /// </summary>
 internal sealed partial class LeaseStart(IGrainFactory grains, ILeadership leadership, ILogger<LeaseStart> logger) : BackgroundService
 {

@@ -1,22 +1,22 @@
 namespace Granary.Grains.Leases;
 
 /// <summary>
-/// When the leases of one slot run out: one heap for all of them. A renewal only moves the lease's own deadline; its entry in the
-/// heap follows when it comes up. Time is monotonic, and stands still while nobody looks at it: a process that was stopped, or its machine,
-/// could take no renewal, and does not charge that to its leases.
+/// The deadlines of one slot's leases, in one heap. A renewal changes only the lease's own deadline; its heap entry is updated when it
+/// reaches the top. Time is monotonic, and does not advance while the clock goes unchecked: a paused process or machine could not accept
+/// renewals, so its leases are not charged for that time.
 /// </summary>
-/// <remarks>Whoever owns the timers has them <see cref="Look"/> at the clock twice within <see cref="LongestUnseen"/>.</remarks>
+/// <remarks>The owner must call <see cref="Look"/> twice within each <see cref="LongestUnseen"/>.</remarks>
 internal sealed class LeaseTimers(TimeProvider time, LeaseMetrics metrics)
 {
-    /// <summary>A longer time in which nobody looked is a pause: leases do not age in it.</summary>
+    /// <summary>A longer gap between two clock checks counts as a pause, in which leases do not age.</summary>
     public static readonly TimeSpan LongestUnseen = TimeSpan.FromSeconds(1);
 
-    // So many leases that are gone may wait in the heap, whatever the number of the others.
+    // This many removed leases may stay in the heap, regardless of the number of live ones.
     private const int MostGone = 1000;
 
     private readonly Dictionary<long, Lease> _leases = [];
 
-    // By the deadline that each lease had when it was put here, which is never later than its deadline now.
+    // Ordered by each lease's deadline when it was enqueued, which is never later than its current deadline.
     private readonly PriorityQueue<Lease, long> _queue = new();
 
     private long _seen = time.GetTimestamp();
@@ -26,15 +26,15 @@ internal sealed class LeaseTimers(TimeProvider time, LeaseMetrics metrics)
 
     public int Count => _leases.Count;
 
-    /// <summary>How long all pauses were together.</summary>
+    /// <summary>The total length of all pauses.</summary>
     public TimeSpan Paused => time.GetElapsedTime(0, _paused);
 
     public IEnumerable<Lease> All => _leases.Values;
 
-    /// <summary>Looks at the clock, as everything else here does too.</summary>
+    /// <summary>Checks the clock, as every operation that uses the time also does.</summary>
     public void Look() => Now();
 
-    /// <summary>Nobody can renew a lease at this moment: since the clock was last looked at none has aged.</summary>
+    /// <summary>Counts the time since the last clock check as a pause, because no client can renew a lease at the moment.</summary>
     public void StandStill()
     {
         var now = time.GetTimestamp();
@@ -42,7 +42,7 @@ internal sealed class LeaseTimers(TimeProvider time, LeaseMetrics metrics)
         _seen = now;
     }
 
-    /// <summary>Gives all leases that have not run out their full time.</summary>
+    /// <summary>Gives all unexpired leases their full TTL.</summary>
     public void RenewAll()
     {
         foreach (var lease in _leases.Values)
@@ -53,7 +53,7 @@ internal sealed class LeaseTimers(TimeProvider time, LeaseMetrics metrics)
 
     public Lease? Find(long id) => _leases.GetValueOrDefault(id);
 
-    /// <summary>Starts the time of a lease, in full. One of the same id that was there before is gone.</summary>
+    /// <summary>Starts a lease's timer with its full TTL. An earlier lease with the same ID is removed.</summary>
     public void Add(long id, long ttlSeconds)
     {
         Remove(Find(id));
@@ -63,7 +63,7 @@ internal sealed class LeaseTimers(TimeProvider time, LeaseMetrics metrics)
         metrics.Live.Add(1);
     }
 
-    /// <summary>Forgets a lease, unless it is gone already.</summary>
+    /// <summary>Removes a lease, unless it was already removed.</summary>
     public void Remove(Lease? lease)
     {
         if (lease is { IsGone: false })
@@ -73,7 +73,7 @@ internal sealed class LeaseTimers(TimeProvider time, LeaseMetrics metrics)
             metrics.Live.Add(-1);
             if (_queue.Count > 2 * (_leases.Count + MostGone))
             {
-                // Else those that were revoked early stay until their time would have been over.
+                // Otherwise leases that were revoked early would stay in the heap until their deadlines.
                 var left = _queue.UnorderedItems.Where(static entry => !entry.Element.IsGone).ToArray();
                 _queue.Clear();
                 _queue.EnqueueRange(left);
@@ -81,7 +81,7 @@ internal sealed class LeaseTimers(TimeProvider time, LeaseMetrics metrics)
         }
     }
 
-    /// <summary>Starts the time of a lease anew; false when it has run out already: then it is over for good.</summary>
+    /// <summary>Restarts a lease's TTL. Returns false if it has already expired, which is final.</summary>
     public bool TryRenew(Lease lease)
     {
         if (lease.HasExpired || lease.Deadline <= Now())
@@ -95,7 +95,7 @@ internal sealed class LeaseTimers(TimeProvider time, LeaseMetrics metrics)
 
     public TimeSpan Remaining(Lease lease) => time.GetElapsedTime(Now(), lease.Deadline);
 
-    /// <summary>Takes a lease whose time is over; each is taken once, unless it is given back.</summary>
+    /// <summary>Takes an expired lease. Each is returned once, unless it is requeued.</summary>
     public Lease? TakeExpired()
     {
         var now = Now();
@@ -124,10 +124,10 @@ internal sealed class LeaseTimers(TimeProvider time, LeaseMetrics metrics)
         return null;
     }
 
-    /// <summary>An expired lease could not be revoked: it is taken again.</summary>
+    /// <summary>Requeues an expired lease that could not be revoked.</summary>
     public void GiveBack(Lease lease) => _queue.Enqueue(lease, lease.Deadline);
 
-    /// <summary>How long until something may expire.</summary>
+    /// <summary>The time until the next lease may expire.</summary>
     public TimeSpan? UntilNext() =>
         _queue.TryPeek(out _, out var deadline) ? time.GetElapsedTime(Now(), deadline) : null;
 
@@ -137,7 +137,7 @@ internal sealed class LeaseTimers(TimeProvider time, LeaseMetrics metrics)
         return ttlSeconds > (long.MaxValue - now) / time.TimestampFrequency ? long.MaxValue : now + (ttlSeconds * time.TimestampFrequency);
     }
 
-    /// <summary>The clock of the leases, which has left out all pauses.</summary>
+    /// <summary>The lease clock, which excludes all pauses.</summary>
     private long Now()
     {
         var now = time.GetTimestamp();

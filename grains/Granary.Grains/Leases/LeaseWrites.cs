@@ -8,13 +8,13 @@ using Granary.Storage.Replicas;
 namespace Granary.Grains.Leases;
 
 /// <summary>
-/// Grants and ends leases of one slot in one term, which are writes like any other. All who wait for the end of a lease whose time is over share it.
+/// Grants and revokes the leases of one slot in one term, as ordinary writes. All callers that wait for an expired lease share one revocation.
 /// </summary>
-/// <param name="replica">Of this silo, which leads.</param>
-/// <param name="grains">Has the one that writes across ranges.</param>
-/// <param name="writers">Of the ranges of this silo.</param>
-/// <param name="term">Of the leader.</param>
-/// <param name="timers">Forget each lease that is gone, whoever ended it.</param>
+/// <param name="replica">The replica of this silo, which is the leader.</param>
+/// <param name="grains">Provides the grain that writes across ranges.</param>
+/// <param name="writers">The writers of this silo's ranges.</param>
+/// <param name="term">The leader's term.</param>
+/// <param name="timers">The timers, from which each revoked lease is removed, whichever caller revoked it.</param>
 internal sealed class LeaseWrites(Replica replica, IGrainFactory grains, RangeWriters writers, long term, LeaseTimers timers)
 {
     private readonly Dictionary<long, Task<LeaseRevokeResponse>> _running = [];
@@ -22,10 +22,12 @@ internal sealed class LeaseWrites(Replica replica, IGrainFactory grains, RangeWr
     /// <summary>Grants a lease on behalf of a caller.</summary>
     public async Task<LeaseGrantResponse> Grant(LeaseGrantRequest request, Caller caller) => await Writer().Grant(request, caller, CancellationToken.None);
 
-    /// <summary>Ends a lease on behalf of a caller. It is shared with nobody: others must not be refused, or let in, for what this caller may do.</summary>
+    /// <summary>
+    /// Revokes a lease on behalf of a caller. The revocation is not shared, because this caller's permissions must not determine the outcome for others.
+    /// </summary>
     public async Task<LeaseRevokeResponse> End(long id, Caller caller)
     {
-        // By the time that this is answered there may be another one of the same id.
+        // By the time the revocation completes, another lease may have the same ID.
         var lease = timers.Find(id);
         try
         {
@@ -45,7 +47,7 @@ internal sealed class LeaseWrites(Replica replica, IGrainFactory grains, RangeWr
         {
             if (lease is null && !IsGranted(id))
             {
-                // Its grant was answered only meanwhile.
+                // The lease's grant completed, and added its timer, only during the revocation.
                 timers.Remove(timers.Find(id));
             }
         }
@@ -58,7 +60,7 @@ internal sealed class LeaseWrites(Replica replica, IGrainFactory grains, RangeWr
         return view.GrantedTtlSeconds(id) != 0;
     }
 
-    /// <summary>Ends a lease whose time is over, or joins those who wait for that.</summary>
+    /// <summary>Revokes an expired lease, or joins the revocation in progress.</summary>
     public Task<LeaseRevokeResponse> EndExpired(long id)
     {
         if (!_running.TryGetValue(id, out var running))
@@ -69,7 +71,7 @@ internal sealed class LeaseWrites(Replica replica, IGrainFactory grains, RangeWr
         return running;
     }
 
-    /// <summary>Returns when a lease whose time is over is gone, whoever ended it.</summary>
+    /// <summary>Waits until an expired lease has been revoked, by any caller.</summary>
     public async Task AwaitEnd(long id)
     {
         try
@@ -79,16 +81,18 @@ internal sealed class LeaseWrites(Replica replica, IGrainFactory grains, RangeWr
         catch (EtcdException exception) when (exception.Error is var error
             && (error == EtcdError.LeaseNotFound || error == EtcdError.NoSpace || error == EtcdError.Corrupt || error == EtcdError.TooManyRequests))
         {
-            // Somebody else was faster, or it is tried again and again. Its time is over for good either way, which is no concern of the other leases of a call.
+            // Either another caller revoked it first, or the revocation keeps being retried. The lease has expired for good in both cases, and that must not
+            // fail the other leases of the call.
         }
     }
 
     private async Task<LeaseRevokeResponse> EndShared(long id)
     {
-        // So that it is in the table before it can be taken out of it.
+        // Yield so that the task is added to the table before it can be removed.
         await Task.Yield();
 
-        // It is nobody's request, though somebody's may have begun it: of what one forwarded call begins only the first write would be made.
+        // A request may have triggered this revocation, but does not own it. Deduplication would allow only the first write of a forwarded
+        // call.
         GrainTrace.LeaveRequest();
         try
         {

@@ -5,12 +5,12 @@ using Orleans.Runtime;
 namespace Granary.Grains.Placement;
 
 /// <summary>
-/// Where grains live whose key says so. Nobody is asked: it needs neither a silo that owns a part of a directory nor the news that one
-/// is dead, so the grains of a new leader are found as soon as it is known who that is.
+/// Locates grains from their keys, without a remote lookup. This needs neither a silo that owns a directory partition nor the detection of
+/// a dead silo, so a new leader's grains are found as soon as the leader is known.
 /// </summary>
 internal sealed class GrainHomes(ILeadership leadership, ILocalSiloDetails silo)
 {
-    /// <summary>The silo that leads the term of a grain's key; null when that is not known, or over.</summary>
+    /// <summary>The leader's silo for the term in a grain's key; null if that term is unknown or over.</summary>
     public SiloAddress? OfTerm(GrainId grain)
     {
         var leader = leadership.Leader;

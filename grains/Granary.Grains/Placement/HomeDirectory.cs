@@ -3,17 +3,17 @@ using Orleans.Runtime;
 
 namespace Granary.Grains.Placement;
 
-/// <summary>The directory of grains whose silo follows from their key: nothing needs to be noted, and nobody to be asked.</summary>
-/// <param name="find">The silo of a grain, or null when nobody knows it now.</param>
+/// <summary>A directory for grains whose silo follows from their key. It stores no registrations and makes no remote lookups.</summary>
+/// <param name="find">Returns a grain's silo, or null if it is currently unknown.</param>
 internal sealed class HomeDirectory(Func<GrainId, SiloAddress?> find) : IGrainDirectory
 {
-    /// <summary>Of <see cref="LeaderPlacementAttribute"/>.</summary>
+    /// <summary>The directory for grains with <see cref="LeaderPlacementAttribute"/>.</summary>
     public const string OfTerms = "granary-terms";
 
-    /// <summary>Of <see cref="SiloPlacementAttribute"/>.</summary>
+    /// <summary>The directory for grains with <see cref="SiloPlacementAttribute"/>.</summary>
     public const string OfSilos = "granary-silos";
 
-    /// <summary>Of grains that each silo has for itself.</summary>
+    /// <summary>The directory for grains that are local to each silo.</summary>
     public const string OfThisSilo = "granary-here";
 
     public Task<GrainAddress?> Register(GrainAddress address) => Task.FromResult<GrainAddress?>(address);

@@ -11,7 +11,7 @@ internal sealed class LeaderPlacementDirector(GrainHomes homes) : IPlacementDire
         Task.FromResult(homes.OfTerm(target.GrainIdentity) ?? throw new EtcdException(EtcdError.LeaderChanged));
 }
 
-/// <summary>Places the grains of a silo there.</summary>
+/// <summary>Places a grain on the silo that its key names.</summary>
 internal sealed class SiloPlacementDirector : IPlacementDirector
 {
     public Task<SiloAddress> OnAddActivation(PlacementStrategy strategy, PlacementTarget target, IPlacementContext context) =>

@@ -3,7 +3,7 @@ using Orleans.Runtime;
 
 namespace Granary.Grains.Placement;
 
-/// <summary>The grain lives on the silo that leads the term which its key names.</summary>
+/// <summary>Places the grain on the leader of the term in its key.</summary>
 [AttributeUsage(AttributeTargets.Class)]
 internal sealed class LeaderPlacementAttribute() : PlacementAttribute(LeaderPlacementStrategy.Instance);
 

@@ -8,13 +8,13 @@ using Microsoft.Extensions.Logging;
 namespace Granary.Grains.Replication;
 
 /// <summary>
-/// Has the leader compare all replicas at one revision, again and again: where one differs, the alarm goes up for its member, and nothing is
-/// served any more until somebody has looked.
+/// Periodically compares all replicas at one revision, on the leader. If a replica differs, it raises the CORRUPT alarm for that member,
+/// which blocks requests until an operator intervenes.
 /// </summary>
 internal sealed partial class CorruptionCheck(
     ReplicaComparison comparison, ICommitLog log, ILeadership leadership, CorruptionCheckOptions options, ILogger<CorruptionCheck> logger) : BackgroundService
 {
-    // Within the time that a call between silos may take.
+    // Below the timeout of a call between silos.
     private static readonly TimeSpan Patience = TimeSpan.FromMinutes(9);
 
     protected override async Task ExecuteAsync(CancellationToken stoppingToken)

@@ -1,5 +1,5 @@
 namespace Granary.Grains.Replication;
 
 /// <summary>How often replicas are compared.</summary>
-/// <param name="Interval">From one time to the next; zero for never.</param>
+/// <param name="Interval">The time between two checks; zero disables them.</param>
 public sealed record CorruptionCheckOptions(TimeSpan Interval);

@@ -5,14 +5,17 @@ using Orleans.Runtime;
 
 namespace Granary.Grains.Replication;
 
-/// <summary>Has another member lead when this one's disk is full for a while and the other's is not: a full disk is to stop nobody else's writes.</summary>
+/// <summary>
+/// Transfers leadership when the leader's disk has been full for a while and another member has space, so that one full disk does not block the cluster's
+/// writes.
+/// </summary>
 internal sealed partial class FullDiskHandover(
     SharedLog log, OtherReplicas replicas, ISiloStatusOracle silos, TimeProvider time, ILogger<FullDiskHandover> logger) : BackgroundService
 {
     private static readonly TimeSpan CheckInterval = TimeSpan.FromMilliseconds(500);
     private static readonly TimeSpan AnswerPatience = TimeSpan.FromSeconds(1);
 
-    // A shortage that passes by itself is not worth the calls that a new leader costs.
+    // A transient shortage does not justify the calls that a leader change disrupts.
     private static readonly TimeSpan ShortagePatience = TimeSpan.FromSeconds(3);
 
     protected override async Task ExecuteAsync(CancellationToken stoppingToken)

@@ -2,15 +2,15 @@ using Orleans.Runtime;
 
 namespace Granary.Grains.Replication;
 
-/// <summary>Asks the replicas of silos, each of which may be dead or slow.</summary>
+/// <summary>Queries the replicas of silos, any of which may be dead or slow.</summary>
 public sealed class OtherReplicas(IGrainFactory grains)
 {
-    /// <summary>What a silo's replica answers; the default of the type if it does not answer in time.</summary>
+    /// <summary>Returns the response of a silo's replica, or the type's default value if it does not respond in time.</summary>
     /// <param name="silo">The silo's address.</param>
-    /// <param name="ask">The question.</param>
-    /// <param name="patience">How long the answer may take.</param>
-    /// <param name="cancellationToken">Nobody waits any more.</param>
-    /// <exception cref="OperationCanceledException">Nobody waits any more.</exception>
+    /// <param name="ask">Makes the call.</param>
+    /// <param name="patience">The timeout for the response.</param>
+    /// <param name="cancellationToken">A token that cancels the call.</param>
+    /// <exception cref="OperationCanceledException">The token was canceled.</exception>
     public async Task<T?> Ask<T>(string silo, Func<IReplicaGrain, CancellationToken, ValueTask<T>> ask, TimeSpan patience, CancellationToken cancellationToken)
     {
         using var tooLate = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);

@@ -9,9 +9,11 @@ namespace Granary.Grains.Replication;
 public sealed partial class ReplicaComparison(
     Replica replica, ILeadership leadership, OtherReplicas replicas, ISiloStatusOracle silos, ILogger<ReplicaComparison> logger)
 {
-    /// <summary>The members whose replica differs from that of most, at this silo's revision. Whoever does not answer is not compared.</summary>
-    /// <param name="patience">How long each may take to read all that it has.</param>
-    /// <param name="cancellationToken">Nobody waits any more.</param>
+    /// <summary>
+    /// Returns the members whose replica differs from the majority at this silo's revision. A member that does not respond is not compared.
+    /// </summary>
+    /// <param name="patience">How long each member may take to hash its replica.</param>
+    /// <param name="cancellationToken">A token that cancels the comparison.</param>
     public async Task<(long Revision, IReadOnlyList<ulong> Members)> Differing(TimeSpan patience, CancellationToken cancellationToken)
     {
         var revision = replica.State.Revision;
@@ -30,10 +32,12 @@ public sealed partial class ReplicaComparison(
         return (revision, hashes.Count > 1 ? [.. Differing(hashes).Select(static hash => hash.MemberId)] : []);
     }
 
-    /// <summary>Those that differ from most; from the first of them, the leader's, where there are as many of one kind as of the other.</summary>
+    /// <summary>
+    /// Returns the hashes that differ from the most common one. In a tie, the first hash, which is the leader's, counts as correct.
+    /// </summary>
     internal static IReadOnlyList<ReplicaHash> Differing(IReadOnlyList<ReplicaHash> hashes)
     {
-        // What was compacted to different revisions cannot be compared.
+        // Replicas with different compacted revisions cannot be compared.
         var comparable = hashes.Where(hash => hash.CompactedRevision == hashes[0].CompactedRevision).ToList();
         var right = comparable.GroupBy(static hash => hash.Hash).MaxBy(static alike => alike.Count())!.Key;
         return [.. comparable.Where(hash => hash.Hash != right)];

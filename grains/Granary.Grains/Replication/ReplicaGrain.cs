@@ -6,7 +6,7 @@ using Orleans.GrainDirectory;
 
 namespace Granary.Grains.Replication;
 
-/// <summary>Looks at this silo's replica.</summary>
+/// <summary>Serves queries about this silo's replica.</summary>
 [Reentrant, SiloPlacement, GrainDirectory(HomeDirectory.OfSilos)]
 internal sealed class ReplicaGrain(Replica replica, ILeadership leadership, ICommitLog log) : Grain, IReplicaGrain
 {

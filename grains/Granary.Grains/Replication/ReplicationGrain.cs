@@ -8,7 +8,7 @@ using Orleans.GrainDirectory;
 
 namespace Granary.Grains.Replication;
 
-/// <summary>Tells the silos that follow what this silo, which leads, has.</summary>
+/// <summary>Serves the leader's records and read index to its followers.</summary>
 [Reentrant, LeaderPlacement, GrainDirectory(HomeDirectory.OfTerms)]
 internal sealed class ReplicationGrain(Replica replica, ICommitLog log, IReplication replication) : Grain, IReplicationGrain
 {

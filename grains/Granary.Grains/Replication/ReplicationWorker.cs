@@ -7,15 +7,15 @@ using Microsoft.Extensions.Logging;
 namespace Granary.Grains.Replication;
 
 /// <summary>
-/// Fetches the records of the log from the leader as they come, one call behind the other, so that this silo is a hop behind. What the leader
-/// has no more in memory, and all while it cannot be reached, comes from the database.
+/// Fetches log records from the leader in consecutive long polls, so that this follower lags by one network hop. Records come from the
+/// database instead if the leader no longer has them in memory, or is unreachable.
 /// </summary>
 internal sealed partial class ReplicationWorker(IGrainFactory grains, ILeadership leadership, IReplication replication, ILogger<ReplicationWorker> logger)
     : BackgroundService
 {
     private static readonly TimeSpan PauseAfterFailure = TimeSpan.FromMilliseconds(50);
 
-    // An answer takes a part of a second, whether there is anything new or not.
+    // The leader responds within a fraction of a second, whether or not it has new records.
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(5);
 
     protected override async Task ExecuteAsync(CancellationToken stoppingToken)

@@ -4,8 +4,8 @@ using Granary.Streams;
 
 namespace Granary.Grains.Watches;
 
-/// <summary>The watchers that are told of each commit as it comes, by what they watch.</summary>
-/// <param name="fallBehind">Told of a watcher whose client has no room, and of the revision that it goes without.</param>
+/// <summary>The synced watchers, which receive each commit as it arrives, indexed by their key ranges.</summary>
+/// <param name="fallBehind">Called with a watcher whose send buffer has no capacity for it, and the revision that it misses.</param>
 internal sealed class LiveGroup(Action<Watcher, long> fallBehind, WatchMetrics metrics)
 {
     private readonly KeyRangeIndex<List<Watcher>> _watchers = new();
@@ -34,7 +34,7 @@ internal sealed class LiveGroup(Action<Watcher, long> fallBehind, WatchMetrics m
         }
     }
 
-    /// <summary>Gives the events of a commit to all who watch their keys, one response to each.</summary>
+    /// <summary>Delivers a commit's events to all watchers of their keys, in one response per watcher.</summary>
     public void Deliver(Commit commit)
     {
         if (commit.Events.Count == 1)
@@ -47,7 +47,7 @@ internal sealed class LiveGroup(Action<Watcher, long> fallBehind, WatchMetrics m
         }
     }
 
-    /// <summary>Those who watch some of the keys, and are to be told of a revision.</summary>
+    /// <summary>Returns the watchers that overlap the ranges and are due to receive the revision.</summary>
     public IReadOnlyList<Watcher> Watching(IReadOnlyList<CommitRange> ranges, long revision)
     {
         foreach (var range in ranges)
@@ -67,7 +67,7 @@ internal sealed class LiveGroup(Action<Watcher, long> fallBehind, WatchMetrics m
         _watchers.FindContaining(full.Kv.Key, _matches);
         foreach (var group in _matches)
         {
-            // From the end, since who falls behind is replaced by the last one.
+            // Iterate backwards, because a watcher that falls behind is replaced by the last one.
             for (var i = group.Count - 1; i >= 0; i--)
             {
                 var watcher = group[i];

@@ -2,18 +2,21 @@ using Granary.Protos;
 
 namespace Granary.Grains.Watches;
 
-/// <summary>Tells how far streams have got, to those who asked, once the live group is where the store was when they did.</summary>
-/// <param name="streams">All there are, by number.</param>
+/// <summary>
+/// Sends progress notifications, once the live group has reached the revision that the store had when they were requested.
+/// </summary>
+/// <param name="streams">All watch streams, by number.</param>
 internal sealed class ProgressReports(IReadOnlyDictionary<long, WatchStream> streams)
 {
-    // What was asked for when the store was ahead of the stream of commits.
+    // Notifications that were requested while the store was ahead of the commit stream.
     private readonly List<Due> _due = [];
 
-    /// <summary>Tells the progress of a stream, now or as soon as the live group has got to a revision.</summary>
-    /// <param name="stream">Its number.</param>
-    /// <param name="revision">The revision that the live group must have got to.</param>
-    /// <param name="ofStream">Whether it was asked for, and is of all watchers together; else of each that wants it and was quiet.</param>
-    /// <param name="position">Where the live group is.</param>
+    /// <summary>Reports a stream's progress, now or as soon as the live group has reached a revision.</summary>
+    /// <param name="stream">The stream's number.</param>
+    /// <param name="revision">The revision that the live group must have reached.</param>
+    /// <param name="ofStream">True for a requested notification that covers all watchers; false for one to each idle watcher that enabled
+    /// them.</param>
+    /// <param name="position">The live group's position.</param>
     public void Tell(long stream, long revision, bool ofStream, long position)
     {
         var progress = new Due(stream, revision, ofStream);
@@ -23,7 +26,7 @@ internal sealed class ProgressReports(IReadOnlyDictionary<long, WatchStream> str
         }
     }
 
-    /// <summary>Tells what waited for the live group to get where it is now.</summary>
+    /// <summary>Sends the notifications that were waiting for the live group to reach this position.</summary>
     public void TellDue(long position)
     {
         for (var i = 0; i < _due.Count;)
@@ -63,7 +66,7 @@ internal sealed class ProgressReports(IReadOnlyDictionary<long, WatchStream> str
 
         if (stream.Outlet.WaitingCount > 0)
         {
-            // Its client does not read, or is just told something: more would pile up, and the next report says as much.
+            // The client is not reading, or a response is just being sent. More would pile up, and the next notification serves as well.
             return true;
         }
 

@@ -4,10 +4,12 @@ using Granary.Protos;
 
 namespace Granary.Grains.Watches;
 
-/// <summary>Who may watch what. It is asked when a watcher is created, and as in etcd never again: a watcher outlives the right to it.</summary>
+/// <summary>
+/// Checks the permission to watch. As in etcd, it is checked only when a watcher is created, so a watcher outlives the permission.
+/// </summary>
 public static class WatchAccess
 {
-    /// <summary>The reason that a refused watcher's reply gives: an error in the words of Go's gRPC library.</summary>
+    /// <summary>The cancel reason for a rejected watcher: the error as Go's gRPC library formats it.</summary>
     public static string Reason(EtcdError error) => $"rpc error: code = {error.Code} desc = {error.Text}";
 
     internal static EtcdError? Check(AuthState auth, Caller caller, WatchCreateRequest request)

@@ -353,7 +353,7 @@ internal sealed class WatchHub
         _metrics.Watchers.Add(-1);
     }
 
-    // The id is free at once, and progress no longer waits for it; etcd keeps both until the client reacts.
+    // The ID is freed immediately, and progress notifications no longer wait for the watcher. etcd keeps both until the client reacts.
     private void CancelCompacted(Watcher watcher, long compactedRevision)
     {
         _metrics.Compacted.Add(1);

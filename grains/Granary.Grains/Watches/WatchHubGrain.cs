@@ -29,7 +29,7 @@ internal sealed partial class WatchHubGrain(
     private static readonly TimeSpan CheckInterval = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan PauseAfterFailedPass = TimeSpan.FromSeconds(1);
 
-    // So often no leader must be found before streams that require one end.
+    // The number of consecutive checks without a leader after which streams that require one fail.
     private const int ChecksWithoutLeader = 3;
 
     private readonly WatchHub _hub = new(replica.State.Revision, metrics);
@@ -37,7 +37,7 @@ internal sealed partial class WatchHubGrain(
     private bool _isDeactivated;
     private int _checksWithoutLeader;
 
-    // What the store and the hub had got to at the last check.
+    // The store's revision and the hub's position at the last check.
     private long _checkedRevision;
     private long _checkedPosition;
 
@@ -46,7 +46,7 @@ internal sealed partial class WatchHubGrain(
         var commits = this.GetStreamProvider(CommitStream.WatchProviderName).GetStream<Commit>(CommitStream.WatchesOf(silo.SiloAddress));
         foreach (var subscription in await commits.GetAllSubscriptionHandles())
         {
-            // The commit of the token may come or not: it counts as delivered.
+            // The token's own commit may or may not be delivered again; it counts as delivered.
             await subscription.ResumeAsync(this, new RevisionToken(_hub.Position));
         }
 
@@ -57,7 +57,7 @@ internal sealed partial class WatchHubGrain(
 
     public override async Task OnDeactivateAsync(DeactivationReason reason, CancellationToken cancellationToken)
     {
-        // Their watchers are known nowhere else: clients come again, with the revision they have got to.
+        // Only this activation knows the streams' watchers. Clients reconnect and resume from their last revision.
         foreach (var outlet in streams.Outlets)
         {
             outlet.Fail(new EtcdException(EtcdError.Stopped));
@@ -140,7 +140,7 @@ internal sealed partial class WatchHubGrain(
 
     public Task OnErrorAsync(Exception exception)
     {
-        // The next commit shows what is missing.
+        // The next commit reveals the gap.
         Log.StreamFailed(logger, exception);
         return Task.CompletedTask;
     }
@@ -185,7 +185,7 @@ internal sealed partial class WatchHubGrain(
         return Task.CompletedTask;
     }
 
-    /// <summary>Watchers do not depend on the stream alone: should it ever stand still, they are caught up from history every second.</summary>
+    /// <summary>A fallback for the commit stream: if it stalls, watchers catch up from history every second.</summary>
     private void CheckStream()
     {
         if (_hub.Position == _checkedPosition && _hub.Position < _checkedRevision)

@@ -3,7 +3,7 @@ using Granary.Grains.KeyRanges;
 
 namespace Granary.Grains.Watches;
 
-/// <summary>What the watch hub measures.</summary>
+/// <summary>The metrics of the watch hub.</summary>
 public sealed class WatchMetrics
 {
     public WatchMetrics(IMeterFactory meters)

@@ -1,36 +1,36 @@
 namespace Granary.Grains.Watches;
 
 /// <summary>
-/// The responses of one watch stream that its client has not taken yet, in the order in which it gets them. Bounded in bytes for
-/// events: what finds no room is not lost but read again, from history, once there is. Replies always find room: their number is
-/// bounded by the client's own requests, which wait for their replies to be taken.
+/// The send buffer of one watch stream: the responses that its client has not read yet, in delivery order. Events are bounded in bytes;
+/// those that do not fit are not lost, but read again from history once there is capacity. Replies always fit: their number is bounded by
+/// the client's own requests, which wait until earlier replies have been read.
 /// </summary>
-/// <param name="capacityBytes">Bytes of events that may wait.</param>
+/// <param name="capacityBytes">The maximum bytes of buffered events.</param>
 /// <param name="requiresLeader">Whether the stream ends when there is no leader.</param>
 public sealed class WatchOutlet(int capacityBytes, bool requiresLeader)
 {
-    // Requests are taken no faster than their replies: a client that does not read is not read from either.
+    // Backpressure: requests are read no faster than their replies, so the server stops reading from a client that does not read.
     private const int MaxWaitingBeforeRequests = 1024;
 
     private readonly Lock _gate = new();
     private readonly Queue<OutgoingResponse> _waiting = new();
     private TaskCompletionSource? _taker;
 
-    // Who waits with the next request until the replies to earlier ones are taken.
+    // Signals the request reader, which waits until the replies to earlier requests have been taken.
     private TaskCompletionSource? _requester;
     private Exception? _failure;
     private long _bytes;
 
-    // Whose fragments are being sent, and the replies that wait until the last of them was: clients put together what comes next to each other.
+    // The watcher whose fragments are being sent, and the replies held until its last fragment, because clients concatenate adjacent responses.
     private long? _fragmentsOf;
     private readonly Queue<OutgoingResponse> _held = new();
 
-    // Set when events were turned away: whoever makes room tells the hub.
+    // Set when events were rejected. The sender notifies the hub once it has freed capacity.
     private bool _turnedAway;
 
     public bool RequiresLeader => requiresLeader;
 
-    /// <summary>Responses that wait at this moment.</summary>
+    /// <summary>The number of responses currently buffered.</summary>
     public int WaitingCount
     {
         get
@@ -43,8 +43,8 @@ public sealed class WatchOutlet(int capacityBytes, bool requiresLeader)
     }
 
     /// <summary>
-    /// Offers events; false when there is no room for them. An empty outlet takes whatever comes, but from a fragment to the one that is the last
-    /// only what is the same watcher's.
+    /// Offers events, and returns false if there is no capacity for them. An empty buffer accepts a response of any size. Between a watcher's
+    /// first and last fragment, only that watcher's events are accepted.
     /// </summary>
     public bool TryOffer(in OutgoingResponse events)
     {
@@ -69,7 +69,7 @@ public sealed class WatchOutlet(int capacityBytes, bool requiresLeader)
         }
     }
 
-    /// <summary>Adds a reply; it comes behind a watcher's last fragment, unless it is what ends that watcher.</summary>
+    /// <summary>Adds a reply. It is held until a watcher's last fragment has been added, unless it cancels that watcher.</summary>
     public void Add(in OutgoingResponse reply)
     {
         lock (_gate)
@@ -85,7 +85,7 @@ public sealed class WatchOutlet(int capacityBytes, bool requiresLeader)
         }
     }
 
-    /// <summary>The watcher whose fragments are being sent is gone.</summary>
+    /// <summary>Ends the fragment sequence in progress, as when its watcher is removed, and enqueues the held replies.</summary>
     public void EndFragments()
     {
         lock (_gate)
@@ -99,8 +99,8 @@ public sealed class WatchOutlet(int capacityBytes, bool requiresLeader)
     }
 
     /// <summary>
-    /// Whether events of a watcher that are offered now would be taken. If not, <see cref="TryTake"/> will say when they would, or the last
-    /// fragment of another one.
+    /// Whether a watcher's events would be accepted now. If not, either <see cref="TryTake"/> reports when there is capacity again, or
+    /// another watcher's last fragment unblocks the buffer.
     /// </summary>
     public bool HasRoom(long watchId)
     {
@@ -116,7 +116,7 @@ public sealed class WatchOutlet(int capacityBytes, bool requiresLeader)
         }
     }
 
-    /// <summary>Whether events of a watcher find no room only since another one's fragments are being sent.</summary>
+    /// <summary>Whether a watcher's events are blocked because another watcher's fragments are being sent.</summary>
     public bool IsInFragmentsOfOther(long watchId)
     {
         lock (_gate)
@@ -125,7 +125,7 @@ public sealed class WatchOutlet(int capacityBytes, bool requiresLeader)
         }
     }
 
-    /// <summary>Ends the stream with an error, at once.</summary>
+    /// <summary>Fails the stream immediately.</summary>
     public void Fail(Exception failure)
     {
         lock (_gate)
@@ -138,9 +138,9 @@ public sealed class WatchOutlet(int capacityBytes, bool requiresLeader)
 
     /// <summary>Takes the next response, if there is one.</summary>
     /// <param name="response">The response.</param>
-    /// <param name="hasMore">Whether another one waits behind it.</param>
-    /// <param name="roomAgain">Whether the hub is to be told that there is room for what was turned away.</param>
-    /// <exception cref="Exception">What <see cref="Fail"/> was given.</exception>
+    /// <param name="hasMore">Whether another response is buffered after it.</param>
+    /// <param name="roomAgain">Whether the hub must be notified that there is capacity for the rejected events.</param>
+    /// <exception cref="Exception">The exception that was passed to <see cref="Fail"/>.</exception>
     public bool TryTake(out OutgoingResponse response, out bool hasMore, out bool roomAgain)
     {
         lock (_gate)
@@ -188,7 +188,7 @@ public sealed class WatchOutlet(int capacityBytes, bool requiresLeader)
         return ready.WaitAsync(cancellationToken);
     }
 
-    /// <summary>Waits until the client has taken enough that its next request may be answered.</summary>
+    /// <summary>Waits until the client has read enough responses for its next request to be processed.</summary>
     public Task WaitToRequest(CancellationToken cancellationToken)
     {
         lock (_gate)

@@ -2,7 +2,7 @@ using Granary.Protos;
 
 namespace Granary.Grains.Watches;
 
-/// <summary>The watchers of one rpc. Ids are given from 0 on and never twice, unless the client chose them.</summary>
+/// <summary>The watchers of one RPC. IDs are assigned from 0 and never reused, unless the client chooses them.</summary>
 internal sealed class WatchStream(WatchOutlet outlet)
 {
     /// <summary>The id in a response that is about no watcher, or about all.</summary>
@@ -33,7 +33,7 @@ internal sealed class WatchStream(WatchOutlet outlet)
         return _nextId++;
     }
 
-    /// <summary>Tells the client something that is no event, and has room always.</summary>
+    /// <summary>Sends a response that has no events. The send buffer always accepts it.</summary>
     public void Reply(WatchResponse response, long revision)
     {
         response.Header = new ResponseHeader { Revision = revision };

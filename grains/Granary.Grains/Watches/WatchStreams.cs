@@ -2,7 +2,9 @@ using System.Collections.Concurrent;
 
 namespace Granary.Grains.Watches;
 
-/// <summary>The open watch streams of this silo by their number: how the hub, which is called by messages, finds their outlets.</summary>
+/// <summary>
+/// This silo's open watch streams by number. The hub, which is called through messages, uses it to find their send buffers.
+/// </summary>
 public sealed class WatchStreams(WatchMetrics metrics)
 {
     private readonly ConcurrentDictionary<long, WatchOutlet> _outlets = new();

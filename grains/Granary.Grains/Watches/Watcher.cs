@@ -4,7 +4,7 @@ using Granary.Storage.Replicas;
 
 namespace Granary.Grains.Watches;
 
-/// <summary>One watcher: what it wants, and how far it has got.</summary>
+/// <summary>One watcher: its options and its position.</summary>
 internal sealed class Watcher
 {
     private readonly bool _noPut;
@@ -33,7 +33,7 @@ internal sealed class Watcher
 
     public KeyRange Keys { get; }
 
-    /// <summary>The revision that the client asked for, 0 for now.</summary>
+    /// <summary>The start revision that the client requested; 0 to start after the current revision.</summary>
     public long StartRevision { get; }
 
     public bool PrevKv { get; }
@@ -42,16 +42,19 @@ internal sealed class Watcher
 
     public bool WantsProgress { get; }
 
-    /// <summary>The first event that it has not been told of. Only while it is behind can that be in the middle of a revision.</summary>
+    /// <summary>The first event not yet delivered. It can be inside a revision only while the watcher is lagging.</summary>
     public EventPlace Place { get; set; }
 
-    /// <summary>The first revision that it has not been told of to its end. Nothing below it is ever sent.</summary>
+    /// <summary>The first revision not yet fully delivered. Nothing below it is ever sent.</summary>
     public long Next => Place.Revision;
 
-    /// <summary>Whether it is behind only since a commit was too large to be delivered, or was not: so it is to get everything since then.</summary>
+    /// <summary>
+    /// Whether the watcher lags through no fault of its client, for example because a commit was too large to deliver or was skipped. Its pending
+    /// catch-up then pins history.
+    /// </summary>
     public bool IsOwed { get; set; }
 
-    /// <summary>Whether it was told of a part of the revision <see cref="Next"/>, as a fragment.</summary>
+    /// <summary>Whether part of the revision <see cref="Next"/> has been delivered as a fragment.</summary>
     public bool IsInFragments { get; set; }
 
     public WatcherState State { get; set; }
@@ -59,12 +62,12 @@ internal sealed class Watcher
     /// <summary>Whether nothing was sent since its progress was last due.</summary>
     public bool IsQuiet { get; set; } = true;
 
-    /// <summary>The live group that it is in, and its place there; null while it is behind.</summary>
+    /// <summary>The watcher's list in the live group, in which Slot is its index; null while it is lagging.</summary>
     public List<Watcher>? Group { get; set; }
 
     public int Slot { get; set; }
 
-    /// <summary>What the commit at work has for it, while the hub goes through a commit of several events.</summary>
+    /// <summary>The watcher's events from the current commit, while the hub processes a commit with several events.</summary>
     public List<Event>? Collected { get; set; }
 
     public bool Wants(Event.Types.EventType type) => type == Event.Types.EventType.Put ? !_noPut : !_noDelete;

@@ -2,18 +2,18 @@ namespace Granary.Grains.Watches;
 
 internal enum WatcherState
 {
-    /// <summary>Not taken into the hub yet.</summary>
+    /// <summary>Not added to the hub yet.</summary>
     New,
 
     /// <summary>In the live group: it gets each commit as the stream delivers it.</summary>
     Synced,
 
-    /// <summary>Behind: it waits for, or takes part in, a pass over history.</summary>
+    /// <summary>Lagging: it waits for, or takes part in, a catch-up pass.</summary>
     Unsynced,
 
-    /// <summary>Behind, and its client does not read: it waits for room.</summary>
+    /// <summary>Lagging, and waiting for capacity in its send buffer, usually because its client is not reading.</summary>
     Stalled,
 
-    /// <summary>Canceled: whatever is under way for it is dropped.</summary>
+    /// <summary>Canceled: any work in progress for it is discarded.</summary>
     Gone,
 }
