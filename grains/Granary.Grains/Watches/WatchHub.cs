@@ -12,7 +12,7 @@ namespace Granary.Grains.Watches;
 /// </summary>
 /// <remarks>
 /// <para>
-/// Each watcher receives its events in order, without gaps or duplicates. This rests on one invariant: a watcher records the position of
+/// Each watcher receives its events in order, without gaps or duplicates. This follows from one invariant: a watcher records the position of
 /// its next event, nothing before that position is sent again, and the position advances only past events that its send buffer has accepted
 /// or that it does not watch. A watcher is in one of three states:
 /// </para>
