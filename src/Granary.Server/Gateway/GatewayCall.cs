@@ -8,19 +8,19 @@ using Grpc.Core;
 namespace Granary.Server.Gateway;
 
 /// <summary>
-/// One call with JSON over HTTP: makes the gRPC call of it, within the process, and gives back what that answers, line by line if it is a stream.
-/// Whatever holds for gRPC calls, deadlines and bounds and errors, holds for these.
+/// One JSON call over HTTP. It makes the corresponding gRPC call within the process and returns the response, line by line for a stream. The
+/// deadlines, limits and errors of gRPC calls therefore apply.
 /// </summary>
 /// <param name="outer">The HTTP request.</param>
 /// <param name="method">What is called.</param>
 /// <param name="grpc">Serves gRPC requests.</param>
-/// <param name="options">Bounds.</param>
+/// <param name="options">The size limits.</param>
 internal sealed class GatewayCall(HttpContext outer, GatewayMethod method, RequestDelegate grpc, ServerOptions options)
 {
-    // What goes out at once: the server copies it, and keeps the room for that.
+    // The chunk size for writes: Kestrel copies each write, and retains the memory for it.
     private const int SentBytes = 64 << 10;
 
-    // Base64 takes a third more, names and white space what they like.
+    // Base64 adds a third; field names and white space add an arbitrary amount.
     private static int MaxJsonBytes(ServerOptions options) => 2 * RequestSize.MaxMessageBytes(options);
 
     private readonly JsonObjectReader _objects = new(outer.Request.BodyReader, MaxJsonBytes(options));
@@ -50,7 +50,7 @@ internal sealed class GatewayCall(HttpContext outer, GatewayMethod method, Reque
         }
         catch (Exception exception) when (outer.RequestAborted.IsCancellationRequested && exception is OperationCanceledException or IOException)
         {
-            // Nobody is there to be told.
+            // The client has disconnected.
         }
     }
 
@@ -58,7 +58,7 @@ internal sealed class GatewayCall(HttpContext outer, GatewayMethod method, Reque
     {
         var request = await ReadOne();
 
-        // The whole answer is in memory already: the pipe need not hold it back.
+        // The whole response is already in memory, so the pipe needs no backpressure.
         var answer = new Pipe(new PipeOptions(pauseWriterThreshold: 0));
         var response = new InnerResponse(answer.Writer, outer.Response);
         var (context, inner) = InnerRequest.Create(outer, method.GrpcPath, PipeReader.Create(request), response);
@@ -150,7 +150,7 @@ internal sealed class GatewayCall(HttpContext outer, GatewayMethod method, Reque
         }
     }
 
-    /// <summary>Gives each answer to the client as soon as it is there.</summary>
+    /// <summary>Forwards each response to the client as soon as it is available.</summary>
     private async Task Forward(PipeReader answers)
     {
         while (true)
@@ -164,7 +164,7 @@ internal sealed class GatewayCall(HttpContext outer, GatewayMethod method, Reque
                     PrepareAnswer();
                 }
 
-                // A chunk each: there are clients that take a chunk for a line.
+                // One chunk per message: some clients treat a chunk as a line.
                 Write(outer.Response.BodyWriter, message);
                 await outer.Response.BodyWriter.FlushAsync(outer.RequestAborted);
             }
@@ -185,7 +185,7 @@ internal sealed class GatewayCall(HttpContext outer, GatewayMethod method, Reque
         target.Write("}\n"u8);
     }
 
-    /// <summary>Sends request after request, as they come in. The end of the body is the end of the requests, not of the call.</summary>
+    /// <summary>Sends the requests as they arrive. The end of the body ends the requests, not the call.</summary>
     private async Task Send(PipeWriter requests, InnerRequest inner)
     {
         try
@@ -228,7 +228,7 @@ internal sealed class GatewayCall(HttpContext outer, GatewayMethod method, Reque
         outer.Response.Headers["Grpc-Metadata-Content-Type"] = CallStatus.ContentType;
     }
 
-    // What cannot be read is refused before there is a stream, unless the requests are one.
+    // An unreadable request is rejected before the response stream starts, unless the requests are a stream themselves.
     private Task Refuse(StatusCode code, string text) => method.TakesStream
         ? GatewayErrors.WriteLast(outer.Response, code, text)
         : GatewayErrors.Write(outer.Response, code, text);

@@ -8,10 +8,10 @@ using Microsoft.Extensions.Options;
 
 namespace Granary.Server.Gateway;
 
-/// <summary>Serves the paths below /v3, by POST or over a WebSocket: finds the call, refuses what is none.</summary>
+/// <summary>Serves the paths under /v3, by POST or over a WebSocket, and rejects unknown ones.</summary>
 internal sealed class GatewayEndpoint
 {
-    // A body that is one message comes at some speed; one that is a stream may say nothing for days.
+    // A single-message body must arrive at a minimum rate. A streaming body may be idle for days.
     private static readonly MinDataRate SlowestBody = new(bytesPerSecond: 240, gracePeriod: TimeSpan.FromSeconds(5));
 
     private readonly GatewayRoutes _routes;

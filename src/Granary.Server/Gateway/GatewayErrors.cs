@@ -9,7 +9,7 @@ internal static class GatewayErrors
 {
     public const string JsonType = "application/json";
 
-    /// <summary>Answers with the status of a code and a body that tells it.</summary>
+    /// <summary>Responds with the HTTP status for a gRPC code, and a body that describes the error.</summary>
     public static Task Write(HttpResponse response, StatusCode code, string text)
     {
         Prepare(response, code, text);
@@ -25,7 +25,7 @@ internal static class GatewayErrors
         return response.Body.WriteAsync(body, 0, body.Length);
     }
 
-    /// <summary>Ends a stream of answers with a line that tells why; it is the whole answer if there was none before.</summary>
+    /// <summary>Ends a response stream with an error line, which is the whole response if nothing was sent before.</summary>
     public static Task WriteLast(HttpResponse response, StatusCode code, string text)
     {
         if (!response.HasStarted)

@@ -15,6 +15,6 @@ internal sealed class GatewayMethod(MethodDescriptor descriptor)
     /// <summary>Whether the request is a sequence of messages.</summary>
     public bool TakesStream => descriptor.IsClientStreaming;
 
-    /// <summary>Whether the answer is a sequence of messages.</summary>
+    /// <summary>Whether the response is a sequence of messages.</summary>
     public bool GivesStream => descriptor.IsServerStreaming;
 }

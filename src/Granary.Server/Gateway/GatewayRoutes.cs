@@ -7,7 +7,7 @@ namespace Granary.Server.Gateway;
 /// <summary>Finds the call that an HTTP path stands for. The paths are those that the .proto files name, so that a new call needs nothing here.</summary>
 internal sealed class GatewayRoutes
 {
-    // Clients of old that know no other prefix are served as well.
+    // For old clients that know only this prefix.
     private const string BetaPrefix = "/v3beta/";
     private const string Prefix = "/v3/";
 

@@ -33,8 +33,8 @@ internal sealed class InnerRequest : IRequestBodyPipeFeature, IHttpRequestLifeti
     /// <param name="outer">The HTTP request.</param>
     /// <param name="grpcPath">The method.</param>
     /// <param name="body">The framed messages.</param>
-    /// <param name="response">What the method answers into.</param>
-    /// <exception cref="MalformedJsonException">The time limit that the client sent is none.</exception>
+    /// <param name="response">Receives the method's response.</param>
+    /// <exception cref="MalformedJsonException">The client's timeout header is malformed.</exception>
     public static (HttpContext Context, InnerRequest Request) Create(HttpContext outer, string grpcPath, PipeReader body, InnerResponse response)
     {
         var request = new InnerRequest(body, outer.RequestAborted);
@@ -65,7 +65,7 @@ internal sealed class InnerRequest : IRequestBodyPipeFeature, IHttpRequestLifeti
         {
             if (name.StartsWith(MetadataPrefix, StringComparison.OrdinalIgnoreCase) && name.Length > MetadataPrefix.Length)
             {
-                // What belongs to the protocol is not the client's to say.
+                // The client may not set gRPC's protocol headers.
                 if (name[MetadataPrefix.Length..].ToLowerInvariant() is "content-type" or "te" or ['g', 'r', 'p', 'c', '-', ..])
                 {
                     continue;

@@ -4,7 +4,7 @@ using Microsoft.AspNetCore.Http.Features;
 
 namespace Granary.Server.Gateway;
 
-/// <summary>What a gRPC service answers into when the gateway calls it: headers, body and trailers of its own, beside those of the HTTP response.</summary>
+/// <summary>Receives a gRPC service's response to a gateway call. Its headers, body and trailers are separate from those of the HTTP response.</summary>
 internal sealed class InnerResponse : IHttpResponseFeature, IHttpResponseBodyFeature, IHttpResponseTrailersFeature
 {
     private readonly Stack<(Func<object, Task> Callback, object State)> _onStarting = new();
@@ -51,7 +51,7 @@ internal sealed class InnerResponse : IHttpResponseFeature, IHttpResponseBodyFea
                 return (Grpc.Core.StatusCode.Internal, "etcdserver: the call ended without a status");
             }
 
-            // For that one the library has words of its own.
+            // The library has its own message for this code; use etcd's.
             return code == (int)Grpc.Core.StatusCode.DeadlineExceeded
                 ? (Grpc.Core.StatusCode.DeadlineExceeded, CallErrors.DeadlineExceeded)
                 : ((Grpc.Core.StatusCode)code, Uri.UnescapeDataString(from["grpc-message"].ToString()));

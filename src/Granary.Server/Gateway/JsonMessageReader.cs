@@ -34,7 +34,7 @@ internal static class JsonMessageReader
         }
         catch (InvalidOperationException)
         {
-            // What the reader says of a text that is no UTF-8, or of half a surrogate pair.
+            // The reader throws this for invalid UTF-8 or an unpaired surrogate.
             throw MalformedJsonException.At(json, reader.TokenStartIndex, "invalid UTF-8 in string", "syntax error ");
         }
 
@@ -82,7 +82,7 @@ internal static class JsonMessageReader
         }
     }
 
-    /// <summary>Passes over a value that nobody asks for, though not over a text in it that is none.</summary>
+    /// <summary>Skips the value of an unknown field, but still validates its strings.</summary>
     private static void Skip(ref Utf8JsonReader reader)
     {
         var depth = reader.CurrentDepth;

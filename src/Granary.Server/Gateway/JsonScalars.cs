@@ -15,7 +15,7 @@ internal static partial class JsonScalars
     private static readonly SearchValues<char> StandardDigits = SearchValues.Create(Alphanumeric + "+/");
     private static readonly SearchValues<char> UrlDigits = SearchValues.Create(Alphanumeric + "-_");
 
-    /// <summary>A number that is whole, however it is written; null for anything else, and for one that no 64 bits hold.</summary>
+    /// <summary>Parses an integer in any JSON notation; null for anything else, or if it has too many digits for 64 bits.</summary>
     public static decimal? Integer(string text)
     {
         var parts = Number().Match(text);
@@ -39,8 +39,8 @@ internal static partial class JsonScalars
     }
 
     /// <summary>
-    /// Base64 as Go takes it: either alphabet, but not both in one text; padding where the length asks for it, or none. Line ends mean nothing, nor
-    /// do the bits behind the last byte.
+    /// Decodes base64 as Go does: either alphabet, but not both in one text, with the correct padding or none. Line breaks and the bits after the last byte are
+    /// ignored.
     /// </summary>
     public static bool TryDecode(string text, out ByteString bytes)
     {
@@ -62,7 +62,7 @@ internal static partial class JsonScalars
             return false;
         }
 
-        // The library takes no bits but zeros behind the last byte: with more digits they are bits of a byte that is cut off again.
+        // The library requires the bits after the last byte to be zero. Extra digits make them part of another byte, which is then cut off.
         var whole = digits.PadRight((digits.Length + 3) / 4 * 4, 'A').Replace('+', '-').Replace('/', '_');
         bytes = UnsafeByteOperations.UnsafeWrap(Base64Url.DecodeFromChars(whole).AsMemory(0, digits.Length * 3 / 4));
         return true;

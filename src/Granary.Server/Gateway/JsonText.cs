@@ -20,15 +20,15 @@ internal static class JsonText
     public static Utf8JsonWriter To(IBufferWriter<byte> target) => new(target, Options);
 
     /// <summary>Writes a string as value.</summary>
-    /// <param name="writer">Where to.</param>
+    /// <param name="writer">The destination.</param>
     /// <param name="text">The string.</param>
-    /// <param name="isInStream">Whether it stands in a line of a stream.</param>
+    /// <param name="isInStream">Whether it is part of a line of a stream.</param>
     public static void WriteText(this Utf8JsonWriter writer, string text, bool isInStream)
     {
         var escaped = isInStream ? InStreams : Always;
         var rest = text.AsSpan();
 
-        // Never through the writer's own escapes: they know more characters.
+        // Bypass the writer's own escaping, which escapes more characters.
         var written = new StringBuilder(text.Length + 16).Append('"');
         while (rest.IndexOfAny(escaped) is >= 0 and var at)
         {

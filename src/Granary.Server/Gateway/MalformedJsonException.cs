@@ -2,10 +2,10 @@ using System.Text;
 
 namespace Granary.Server.Gateway;
 
-/// <summary>A body that is no request. The message is what the client is told.</summary>
+/// <summary>The body is not a valid request. The message is returned to the client.</summary>
 internal sealed class MalformedJsonException(string message) : Exception(message)
 {
-    /// <summary>With the place, as lines and characters from 1.</summary>
+    /// <summary>Creates the exception with the position of the error, as a line and a column counted from 1.</summary>
     public static MalformedJsonException At(ReadOnlySpan<byte> json, long offset, string what, string kind = "")
     {
         var before = json[..(int)Math.Min(offset, json.Length)];

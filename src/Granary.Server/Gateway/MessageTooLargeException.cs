@@ -1,8 +1,8 @@
 namespace Granary.Server.Gateway;
 
-/// <summary>A body with a message that is larger than any may be.</summary>
+/// <summary>A message in the body exceeds the size limit.</summary>
 internal sealed class MessageTooLargeException(long sizeBytes) : Exception
 {
-    /// <summary>What was seen of it.</summary>
+    /// <summary>The number of bytes seen so far.</summary>
     public long SizeBytes => sizeBytes;
 }

@@ -6,8 +6,8 @@ using Microsoft.AspNetCore.Http.Features;
 namespace Granary.Server.Gateway;
 
 /// <summary>
-/// One call over a WebSocket, for pages that cannot send a stream otherwise: each message of the client is a JSON request, each line of the answer
-/// a message to it. Browsers let no page set the header Authorization: a token may be given as subprotocol, behind <c>Bearer</c>.
+/// One call over a WebSocket, for pages that cannot send a stream otherwise. Each client message is a JSON request, and each response line is a
+/// message to the client. Pages cannot set the Authorization header, so a token may be passed as a subprotocol, after <c>Bearer</c>.
 /// </summary>
 /// <param name="outer">The request for the upgrade.</param>
 /// <param name="gateway">Serves the call as if its requests had been the body of a POST.</param>
@@ -15,7 +15,7 @@ internal sealed class WebSocketCall(HttpContext outer, RequestDelegate gateway)
 {
     private const string Bearer = "Bearer";
 
-    // How long a client may take to agree that it is over; whoever hangs up sooner takes back what is still under way.
+    // How long the client has to complete the close handshake. Disconnecting sooner would discard data that is still in transit.
     private static readonly TimeSpan ClosingTime = TimeSpan.FromSeconds(5);
 
     private readonly Pipe _requests = new();
@@ -32,7 +32,7 @@ internal sealed class WebSocketCall(HttpContext outer, RequestDelegate gateway)
         {
             await Send(socket, ended.Token);
 
-            // What the client still says is let go.
+            // Discard any further requests.
             await _requests.Reader.CompleteAsync();
             await socket.CloseOutputAsync(WebSocketCloseStatus.NormalClosure, null, ended.Token);
             ended.CancelAfter(ClosingTime);
@@ -40,7 +40,7 @@ internal sealed class WebSocketCall(HttpContext outer, RequestDelegate gateway)
         }
         catch (Exception exception) when (exception is WebSocketException or OperationCanceledException)
         {
-            // Nobody is there to be told.
+            // The client has disconnected.
         }
         finally
         {
@@ -88,7 +88,7 @@ internal sealed class WebSocketCall(HttpContext outer, RequestDelegate gateway)
         }
     }
 
-    /// <summary>Hands on what the client says. When it goes, so does the call.</summary>
+    /// <summary>Forwards the client's messages. The call ends when the client disconnects.</summary>
     private async Task Receive(WebSocket socket, CancellationTokenSource ended)
     {
         try
@@ -117,7 +117,7 @@ internal sealed class WebSocketCall(HttpContext outer, RequestDelegate gateway)
         }
     }
 
-    /// <summary>Tells a client that says it is over that it is.</summary>
+    /// <summary>Acknowledges the client's close frame.</summary>
     private static async Task Agree(WebSocket socket)
     {
         if (socket.State == WebSocketState.CloseReceived)

@@ -13,21 +13,21 @@ namespace Granary.Server.Hosting;
 /// <summary>Where everything of one server is on disk: the log and the store below one directory that only its owner can read.</summary>
 internal sealed class DataDirectory
 {
-    // Stands in a directory that is being made, from before its first file until after its last.
+    // Marks a directory that is being created, from before its first file until after its last.
     private const string UnfinishedMark = "unfinished";
 
     private const string LogName = "log";
     private const string StoreName = "store";
     private const string MigrationName = "migration";
     private const string CertificatesName = "certificates";
-    // Stands where the log is not: a member's, whose log all members share.
+    // Marks the directory of a cluster member, whose log is in the shared database.
     private const string SharedLogMark = "shared-log";
 
     private const string DownloadName = "snapshot.db";
     private const string ProbeName = ".writable";
 
-    // What may be there at any time: the rest is somebody else's. Those of the last line are a disk's, a file server's, and a crash's of a process that
-    // works in here.
+    // The entries that may exist at any time; any other is foreign. Those on the last line come from the file system, an NFS server, or a crash of a process
+    // with this working directory.
     private static readonly string[] OwnPatterns =
     [
         LogName, StoreName, MigrationName, SharedLogMark, CertificatesName, DirectoryLock.FileName, UnfinishedMark, ProbeName, SnapshotExport.TemporaryFiles,
@@ -70,13 +70,13 @@ internal sealed class DataDirectory
         }
     }
 
-    /// <summary>Where the certificates are that the server makes itself.</summary>
+    /// <summary>The directory of the server's self-signed certificates.</summary>
     public static string CertificatesIn(string path) => System.IO.Path.Combine(System.IO.Path.GetFullPath(path), CertificatesName);
 
-    /// <summary>Where the certificate is that the server makes itself for the other members.</summary>
+    /// <summary>The directory of the server's self-signed peer certificate.</summary>
     public static string PeerCertificatesIn(string path) => System.IO.Path.Combine(CertificatesIn(path), "peer");
 
-    /// <summary>A file for what is fetched before it is loaded, in a directory that is being made.</summary>
+    /// <summary>The file that holds a download until it is loaded, in a directory that is being created.</summary>
     public string Download => System.IO.Path.Combine(Path, DownloadName);
 
     /// <exception cref="SettingsException">
@@ -99,7 +99,7 @@ internal sealed class DataDirectory
         return new DataDirectory(System.IO.Path.GetFullPath(path));
     }
 
-    /// <summary>Begins a directory that nobody opens before it is marked as finished.</summary>
+    /// <summary>Creates a directory that cannot be opened until it is marked as finished.</summary>
     /// <exception cref="SettingsException">It cannot be made or written to, or holds what is not Granary's.</exception>
     public static DataDirectory BeginUnfinished(string path)
     {
@@ -165,7 +165,7 @@ internal sealed class DataDirectory
         return new DataDirectory(path);
     }
 
-    /// <summary>Beside another's data a server would begin empty, and look as if all were lost.</summary>
+    /// <summary>Rejects a directory with foreign files. The server would start empty next to them, as if all data had been lost.</summary>
     private static void RefuseStrangers(string path, string[] ownPatterns)
     {
         var database = System.IO.Path.Combine(path, "member", "snap", "db");

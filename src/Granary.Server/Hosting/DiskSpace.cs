@@ -5,19 +5,19 @@ using Granary.Storage.Stores;
 namespace Granary.Server.Hosting;
 
 /// <summary>
-/// Knows what the data directory's disk has room for, as of some milliseconds ago. Three things are kept free, so that nothing that is
-/// in the log ever lacks room in the store: what the log leaves alone too, what the next flush writes, and, from all but deletions, what
-/// it takes to delete what there is and to rewrite it without.
+/// Tracks the free space on the data directory's disk, with a delay of some milliseconds. Three amounts are reserved, so that the store
+/// always has space for what is in the log: the log's own reserve, the size of the next flush, and, for all writes except deletions, the
+/// space to delete the existing data and rewrite the files without it.
 /// </summary>
 internal sealed partial class DiskSpace(string directory, IStore store, TimeProvider time, ILogger logger)
 {
-    // One step of the store's own compaction rewrites about so much at most, and needs it free before the old files go.
+    // Roughly the most that one RocksDB compaction rewrites. It needs that space before the old files are deleted.
     private const long MaxRewriteBytes = 512L << 20;
 
-    // Several temporary files grow at once, each by less than a MiB before it asks again.
+    // Several temporary files grow concurrently, each by less than 1 MiB between checks.
     private const long TemporaryMarginBytes = 32L << 20;
 
-    // Asked for each write: the system and the store are asked less often.
+    // Every write checks the space, so the measurement is cached.
     private static readonly TimeSpan MaxAge = TimeSpan.FromMilliseconds(10);
 
     private long _measuredAt = long.MinValue;
@@ -41,13 +41,13 @@ internal sealed partial class DiskSpace(string directory, IStore store, TimeProv
         return _room;
     }
 
-    /// <summary>Whether a temporary file may grow: not so far that a write would be refused for it.</summary>
+    /// <summary>Whether a temporary file may grow without causing writes to be rejected.</summary>
     public bool HasRoomForTemporary() => CanRewrite(SpareBytes - TemporaryMarginBytes);
 
-    // Beyond what is kept for flushes.
+    // The free space beyond the reserve for the log and for flushes.
     private long SpareBytes => DiskLogFiles.FreeBytes(directory) - SegmentLogOptions.ReservedDiskBytes - store.UnflushedBytes;
 
-    // The store is not asked for its size where that does not matter.
+    // The store's size is queried only when it matters.
     private bool CanRewrite(long spareBytes) => spareBytes >= MaxRewriteBytes || spareBytes >= store.SizeBytes;
 
     private DiskRoom Measure()

@@ -18,7 +18,7 @@ namespace Granary.Server.Hosting;
 /// <summary>One Granary server: one Orleans silo and the gRPC facade in one process, over storage that outlives both.</summary>
 internal sealed partial class GranaryServer : IAsyncDisposable
 {
-    /// <summary>How long a server that is told to stop goes on with what is in flight.</summary>
+    /// <summary>How long a stopping server continues to serve the calls in flight.</summary>
     public static readonly TimeSpan ShutdownTimeout = TimeSpan.FromSeconds(10);
 
     /// <summary>The time after which a stopping process exits, whatever it is still waiting for.</summary>
@@ -40,15 +40,17 @@ internal sealed partial class GranaryServer : IAsyncDisposable
 
     public IServiceProvider Services => _app.Services;
 
-    /// <summary>Completes with the reason when it can write no more, when others have declared its silo dead, or when a service of the program's has failed.</summary>
+    /// <summary>
+    /// Completes with the reason when the server can no longer write, its silo has been declared dead, or a service of the application has failed.
+    /// </summary>
     public Task<string> Failed { get; }
 
-    // So long a server that can write no more says so to those who ask for its health, before it ends.
+    // How long a server that can no longer write reports that to health checks before it exits.
     private static readonly TimeSpan FailureNotice = TimeSpan.FromSeconds(2);
 
     /// <summary>Runs until the process is told to stop, and finishes what is in flight.</summary>
     /// <exception cref="SettingsException">The server cannot start.</exception>
-    /// <exception cref="ServerFailedException">It could not go on: it can write no more, its silo was declared dead, or a service has failed.</exception>
+    /// <exception cref="ServerFailedException">The server can no longer write, its silo was declared dead, or a service has failed.</exception>
     public static async Task Run(ServerOptions options, CancellationToken cancellationToken, Action<ISiloBuilder>? configureSilo = null)
     {
         using var watchdog = new CancellationTokenSource();
@@ -81,10 +83,10 @@ internal sealed partial class GranaryServer : IAsyncDisposable
     }
 
     /// <summary>Starts a server; it serves when this returns, and until it is disposed.</summary>
-    /// <param name="options">What it is like.</param>
+    /// <param name="options">The server's settings.</param>
     /// <param name="cancellationToken">A token that cancels the start.</param>
-    /// <param name="configureSilo">Adds what others have in this process.</param>
-    /// <param name="isProgram">Whether the process is there for it alone, and systemd is to be told how it is.</param>
+    /// <param name="configureSilo">Adds the embedding application's configuration to the silo.</param>
+    /// <param name="isProgram">Whether the process exists only for this server, and notifies systemd of its state.</param>
     /// <exception cref="SettingsException">The server cannot start.</exception>
     /// <exception cref="ServerFailedException">A service of the program has failed by then.</exception>
     public static async Task<GranaryServer> Start(ServerOptions options, CancellationToken cancellationToken, Action<ISiloBuilder>? configureSilo = null, bool isProgram = false)
@@ -150,7 +152,7 @@ internal sealed partial class GranaryServer : IAsyncDisposable
 
             if (configureSilo is not null)
             {
-                // Last, so that services of others find everything at work when they start.
+                // Last, so that the application's services find everything running when they start.
                 builder.UseOrleans(configureSilo);
             }
 
@@ -220,7 +222,7 @@ internal sealed partial class GranaryServer : IAsyncDisposable
         }
         finally
         {
-            // Whatever a service of the program's has thrown.
+            // Runs even if a service of the application has thrown.
             await _app.DisposeAsync();
 
             // Gauges read the store, so they are removed before it is closed.

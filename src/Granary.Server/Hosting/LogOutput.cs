@@ -24,7 +24,7 @@ internal static class LogOutput
         logging.AddFilter("Microsoft.AspNetCore.Server.Kestrel.", level == LogLevel.Debug ? LogLevel.Information : LogLevel.Error);
         logging.AddFilter("Polly", LogLevel.Error);
 
-        // Why a start failed is told once, by whoever ends the process.
+        // A start-up failure is reported once, by the code that exits the process.
         logging.AddFilter("Microsoft.Extensions.Hosting", level == LogLevel.Debug ? LogLevel.Information : LogLevel.None);
 
         // As long as this one logs at all, each request is given an activity of its own.

@@ -4,8 +4,8 @@ using Granary.Grains.KeyRanges;
 namespace Granary.Server.Hosting;
 
 /// <summary>
-/// Gives memory back to the system after the start, and after a burst of large answers or events. The runtime by itself collects only when something is
-/// allocated, so what they have left would stay for as long as the server is quiet.
+/// Returns memory to the system after start-up, and after a burst of large responses or events. The runtime collects only when something is allocated,
+/// so their garbage would otherwise stay for as long as the server is idle.
 /// </summary>
 internal sealed class MemoryReturn(AnswerBudget answers, IHostApplicationLifetime lifetime, TimeProvider time) : BackgroundService
 {
@@ -15,10 +15,10 @@ internal sealed class MemoryReturn(AnswerBudget answers, IHostApplicationLifetim
     // Less than this is kept for the next burst.
     private const long WorthwhileBytes = 64L << 20;
 
-    // A start leaves less. A larger heap is that of a program with the server in it, and would take long to compact.
+    // Start-up leaves less than this. A larger heap belongs to an embedding application, and would take long to compact.
     private const long MostOfStartBytes = 128L << 20;
 
-    // Allocated: a server that does no more has little to do, and a collection that stops it for a moment disturbs nobody.
+    // Below this allocation rate the server is nearly idle, so a short collection pause is harmless.
     private const long QuietBytesPerSecond = 6L << 20;
 
     private static long CommittedBytes => GC.GetGCMemoryInfo().TotalCommittedBytes;
@@ -55,7 +55,7 @@ internal sealed class MemoryReturn(AnswerBudget answers, IHostApplicationLifetim
     {
         answers.ForgetPieces();
 
-        // Gives back what it can, and not only part of it.
+        // Release as much memory as possible.
         GCSettings.LargeObjectHeapCompactionMode = GCLargeObjectHeapCompactionMode.CompactOnce;
         GC.Collect(GC.MaxGeneration, GCCollectionMode.Aggressive, blocking: true, compacting: true);
     }

@@ -4,8 +4,8 @@ using Granary.Server.Configuration;
 namespace Granary.Server.Hosting;
 
 /// <summary>
-/// A data directory that is being made beside the place it will have, and gets there in one step when it is whole: whatever happens before
-/// leaves nothing that a server takes for data.
+/// A data directory that is created next to its final path, and renamed atomically when it is complete. A failure before that leaves nothing that a server
+/// would accept as data.
 /// </summary>
 internal sealed class NewDataDirectory : IDisposable
 {
@@ -23,16 +23,16 @@ internal sealed class NewDataDirectory : IDisposable
         _lock = held;
     }
 
-    /// <summary>Where it is made. What an earlier attempt left there is gone.</summary>
+    /// <summary>The directory under construction. The remains of an earlier attempt have been removed.</summary>
     public DataDirectory Unfinished { get; }
 
-    /// <summary>Whether an earlier attempt was interrupted too hard to clean up.</summary>
+    /// <summary>Whether an earlier attempt was interrupted before it could clean up.</summary>
     public bool HadRemains { get; private init; }
 
-    /// <summary>A file for what is fetched before it is loaded; gone when the directory is complete.</summary>
+    /// <summary>The file that holds a download until it is loaded; deleted when the directory is complete.</summary>
     public string Download => Unfinished.Download;
 
-    /// <exception cref="SettingsException">The place is taken, or cannot be used.</exception>
+    /// <exception cref="SettingsException">The path is in use, or cannot be used.</exception>
     public static NewDataDirectory Begin(string path)
     {
         var target = Path.TrimEndingDirectorySeparator(Path.GetFullPath(path));
@@ -62,7 +62,7 @@ internal sealed class NewDataDirectory : IDisposable
         return new NewDataDirectory(target, unfinished, held) { HadRemains = hadRemains };
     }
 
-    /// <summary>Says on standard error that an earlier attempt left something, if one did.</summary>
+    /// <summary>Reports the remains of an earlier attempt, if any, on standard error.</summary>
     public void TellOfRemains()
     {
         if (HadRemains)
@@ -71,8 +71,8 @@ internal sealed class NewDataDirectory : IDisposable
         }
     }
 
-    /// <summary>Puts it in its place. All files in it must be on stable storage.</summary>
-    /// <exception cref="IOException">Its place was taken meanwhile, or the file system refuses.</exception>
+    /// <summary>Renames the directory to its final path. All its files must be on stable storage.</summary>
+    /// <exception cref="IOException">The path has been taken meanwhile, or the file system reported an error.</exception>
     public void Complete()
     {
         File.Delete(Download);
@@ -80,11 +80,11 @@ internal sealed class NewDataDirectory : IDisposable
         DiskLogFiles.Instance.SyncDirectory(Unfinished.Path);
         if (Directory.Exists(_target))
         {
-            // Refuses if something came into it meanwhile.
+            // Fails if the directory is no longer empty.
             Directory.Delete(_target);
         }
 
-        // Held until then: whoever began another one meanwhile would empty it first.
+        // Hold the lock until after the rename: a concurrent attempt would empty the directory first.
         Directory.Move(Unfinished.Path, _target);
         Release();
         DiskLogFiles.Instance.SyncDirectory(Path.GetDirectoryName(_target)!);

@@ -1,6 +1,9 @@
 namespace Granary.Server.Hosting;
 
-/// <summary>Leaves signals to the program. The command has its own way to end by them (<see cref="Termination"/>), and a program that only has a server in it ends as it does without.</summary>
+/// <summary>
+/// Leaves signal handling to the program. The command has its own (<see cref="Termination"/>), and an embedding application exits as it would without the
+/// server.
+/// </summary>
 internal sealed class NoLifetime : IHostLifetime
 {
     public Task WaitForStartAsync(CancellationToken cancellationToken) => Task.CompletedTask;

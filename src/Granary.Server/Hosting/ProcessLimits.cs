@@ -5,8 +5,8 @@ using System.Text;
 namespace Granary.Server.Hosting;
 
 /// <summary>
-/// What the system lets this process have, and whether that is enough. Asked before anything else, and with nothing but the runtime's own
-/// library: where files are short, no other can be loaded.
+/// Checks that the resource limits of this process are sufficient. It runs first and uses only the runtime's core library, because no other can be loaded when
+/// file descriptors are scarce.
 /// </summary>
 internal static class ProcessLimits
 {
@@ -33,10 +33,10 @@ internal static class ProcessLimits
     /// <summary>How many files may be open; 0 where it is not known or there is no limit.</summary>
     public static long OpenFiles => OperatingSystem.IsLinux() && Of(Files) is <= long.MaxValue and var files ? (long)files : 0;
 
-    /// <summary>How many connections there are files for, beside what else needs files.</summary>
+    /// <summary>The number of file descriptors that remain for connections.</summary>
     public static int FilesForConnections => OpenFiles is > 0 and var files ? (int)Math.Clamp(files - (long)OwnFiles, 1, int.MaxValue) : int.MaxValue;
 
-    /// <summary>What there is too little of and what to do about it; null when there is enough.</summary>
+    /// <summary>Describes the insufficient limit and how to raise it; null if all limits are sufficient.</summary>
     public static string? Shortage()
     {
         if (!OperatingSystem.IsLinux())
@@ -76,7 +76,7 @@ internal static class ProcessLimits
                 || (args[i] is "--log-format" or "-log-format" && i + 1 < args.Length && args[i + 1] == "json");
         }
 
-        // Nothing of what is said needs to be escaped.
+        // None of the messages needs escaping.
         var line = isJson ? $"{{\"LogLevel\":\"Critical\",\"Category\":\"Granary\",\"Message\":\"{shortage}\"}}\n" : $"granary: {shortage}\n";
         var bytes = Encoding.UTF8.GetBytes(line);
         _ = Write(2, bytes, bytes.Length);

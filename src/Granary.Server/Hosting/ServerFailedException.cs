@@ -1,8 +1,10 @@
 namespace Granary.Server.Hosting;
 
-/// <summary>The server cannot go on, most likely since it can write no more. A new start reads the log anew, and finds out what of the last writes is in it.</summary>
+/// <summary>
+/// The server cannot continue, most likely because it can no longer write. A restart reads the log again and determines which of the last writes it contains.
+/// </summary>
 internal sealed class ServerFailedException(string message) : Exception(message)
 {
-    /// <summary>Of its own, so that a supervisor can tell it from wrong settings. sysexits.h calls it EX_IOERR.</summary>
+    /// <summary>A distinct exit code, so that a supervisor can distinguish this from invalid settings. It is EX_IOERR in sysexits.h.</summary>
     public const int ExitCode = 74;
 }

@@ -1,6 +1,8 @@
 namespace Granary.Server.Hosting;
 
-/// <summary>Finds a background service of the program's that has failed: the host stops then, and does not say that it was not told to.</summary>
+/// <summary>
+/// Finds a failed background service of the application. The host stops after such a failure, without distinguishing it from a requested stop.
+/// </summary>
 internal static partial class ServiceFailure
 {
     /// <summary>What has failed, and how; null if nothing has.</summary>

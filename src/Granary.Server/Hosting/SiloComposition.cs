@@ -52,12 +52,12 @@ internal static class SiloComposition
             messaging.CancelRequestOnTimeout = true;
         });
 
-        // Orleans makes room for a million addresses of grains at once, unless it is told how many there will be. Granary's own need none.
+        // By default Orleans preallocates its directory cache for a million grain addresses. Granary's own grains need none.
         silo.Configure<GrainDirectoryOptions>(static directory => directory.CacheSize = 50_000);
         silo.Configure<GrainCollectionOptions>(collection => collection.CollectionAge = TimeSpan.FromDays(1));
     }
 
-    // Nobody connects to a single silo: its address is but a name, at which nothing listens.
+    // A single silo accepts no connections: its address is only an identifier.
     private static void StayAlone(ISiloBuilder silo)
     {
         silo.Services.AddSingleton<IMembershipTable, InProcessMembershipTable>();
@@ -71,8 +71,8 @@ internal static class SiloComposition
         NoSiloPort.Use(silo.Services);
     }
 
-    // Who leads is known without Orleans, and where its grains are: how soon a silo is declared dead decides nothing. It is late rather
-    // than early, since a silo that was only slow ends.
+    // The leader and the location of its grains are known without Orleans, so nothing depends on how soon a silo is declared dead. Late is better than early,
+    // because a silo that was only slow has to exit.
     private static void JoinOthers(ISiloBuilder silo, ServerOptions options)
     {
         var peer = PeerEndpoint.Of(options);
@@ -95,10 +95,10 @@ internal static class SiloComposition
             membership.DefunctSiloCleanupPeriod = TimeSpan.FromMinutes(10);
             membership.MaxJoinAttemptTime = TimeSpan.FromMinutes(1);
 
-            // That time is told by the clock of who joins, which may be late. What it has left behind goes when it starts again.
+            // That time is measured by the joining silo's clock, which may be behind. Its stale entry is removed when it restarts.
             membership.EvictWhenMaxJoinAttemptTimeExceeded = false;
 
-            // Who joins calls all who were alive a moment ago, and waits for those who do not answer: not for long, as all may have been killed.
+            // A joining silo contacts all recently live silos and waits for those that do not respond. Keep that short, because all may have been killed.
             membership.IAmAliveTablePublishTimeout = TimeSpan.FromSeconds(0.5);
             membership.NumMissedTableIAmAliveLimit = 3;
         });

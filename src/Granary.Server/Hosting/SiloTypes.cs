@@ -4,8 +4,8 @@ using Orleans.Serialization.Serializers;
 namespace Granary.Server.Hosting;
 
 /// <summary>
-/// The thousands of types that Orleans looks at when a silo is made: a quarter of a start. They depend on no setting. So another processor loads them while the
-/// command line is read, and the silo finds them loaded.
+/// Preloads the thousands of types that Orleans inspects when it builds a silo, which takes a quarter of the start-up time. They depend on no setting, so
+/// another CPU loads them while the command line is parsed.
 /// </summary>
 internal static class SiloTypes
 {
@@ -13,7 +13,7 @@ internal static class SiloTypes
     {
         if (Environment.ProcessorCount > 1)
         {
-            // Nobody waits for it. What fails here fails again when the silo is made, and is told then.
+            // Not awaited. A failure here recurs when the silo is built, and is reported then.
             _ = Task.Run(Load);
         }
     }

@@ -4,8 +4,8 @@ using Granary.Server.Configuration;
 namespace Granary.Server.Hosting;
 
 /// <summary>
-/// What a server says on standard error where it has no log yet, or none any more: in lines for people, or as the log does where that is JSON, so that
-/// whoever collects it meets nothing else.
+/// Writes to standard error before logging has started or after it has stopped. The output is plain text, or JSON if that is the log format, so that a
+/// log collector sees only one format.
 /// </summary>
 /// <param name="format">The form of the log.</param>
 internal sealed partial class StandardError(LogFormat format)
@@ -18,7 +18,7 @@ internal sealed partial class StandardError(LogFormat format)
 
     public void Fail(string text) => Write($"granary: {text}", logger => Log.Failed(logger, text));
 
-    /// <summary>Says of an exception that nobody catches what the runtime would say of it, if that would not do.</summary>
+    /// <summary>Reports unhandled exceptions as JSON if that is the log format, in place of the runtime's plain-text report.</summary>
     public void ReportCrashes()
     {
         if (format != LogFormat.Json)
@@ -30,7 +30,7 @@ internal sealed partial class StandardError(LogFormat format)
         {
             ToLog(logger => Log.Crashed(logger, crash.ExceptionObject as Exception));
 
-            // The runtime goes on to say it in its own form, and ends the process as it always does.
+            // The runtime then prints its own report, which is discarded here, and terminates the process as usual.
             if (!OperatingSystem.IsWindows())
             {
                 using var nowhere = File.OpenHandle("/dev/null", FileMode.Open, FileAccess.Write);

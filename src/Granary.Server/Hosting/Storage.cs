@@ -25,10 +25,10 @@ internal sealed partial class Storage : IDisposable
     private const long MaxSegmentBytes = 1 << 30;
     private const long FirstSegmentBytes = 4 << 20;
 
-    // What a segment has beside its largest record at least.
+    // The minimum space in a segment beyond its largest record.
     private const long SegmentReserveBytes = 16 << 20;
 
-    // What is read through and checked before it is served: about a second's worth. In a larger store a damaged block is found when it is read.
+    // A store up to this size is verified before it is served, which takes about a second. In a larger store, a damaged block is found when it is read.
     private const long VerifiedAtStartBytes = 1L << 30;
 
     // Keeps a second process out for as long as this one lives; null in memory.
@@ -52,13 +52,13 @@ internal sealed partial class Storage : IDisposable
     /// <summary>The database that the log is in; null where it is this process's alone.</summary>
     public PostgresDatabase? Database { get; }
 
-    /// <summary>Where the data is, for people.</summary>
+    /// <summary>A human-readable description of the data's location.</summary>
     public string Place { get; }
 
-    /// <summary>Where temporary files may be: they take no room that writes need.</summary>
+    /// <summary>The location for temporary files, which may not use disk space that writes need.</summary>
     public TemporarySpace TemporarySpace { get; }
 
-    /// <summary>The log's settings: whatever request is taken finds room in a segment.</summary>
+    /// <summary>The log's settings, sized so that every accepted request fits in a segment.</summary>
     internal static SegmentLogOptions LogOptions(string directory, int maxRequestBytes)
     {
         // A record has more of each change than its request: revisions, versions, leases.
@@ -73,10 +73,10 @@ internal sealed partial class Storage : IDisposable
         };
     }
 
-    /// <param name="options">Where it is.</param>
-    /// <param name="loggers">For all parts.</param>
+    /// <param name="options">The server's settings.</param>
+    /// <param name="loggers">The logger factory for all components.</param>
     /// <param name="meters">The source of the meters of replica and log.</param>
-    /// <param name="cancellationToken">Gives up.</param>
+    /// <param name="cancellationToken">A token that cancels the operation.</param>
     public static async Task<Storage> Open(ServerOptions options, ILoggerFactory loggers, IMeterFactory meters, CancellationToken cancellationToken)
     {
         var logOptions = new CommitLogOptions
@@ -109,7 +109,7 @@ internal sealed partial class Storage : IDisposable
             }
             catch (PostgresBehindException exception)
             {
-                // The others go on, and may have made one more base snapshot by the time that this one has the newest.
+                // The other members keep writing, and may have created another base snapshot by the time this one has loaded the newest.
                 TellBehind(loggers.CreateLogger<Storage>(), exception.Message);
             }
             catch (Exception exception) when (exception is PostgresUnusableException)
@@ -156,7 +156,7 @@ internal sealed partial class Storage : IDisposable
         }
         catch
         {
-            // A process that ends while the store is at work is ended by a fault in native code.
+            // Exiting while the store is still being verified would crash the process in native code.
             await verification.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             records?.Dispose();
             replica?.Dispose();
@@ -174,7 +174,7 @@ internal sealed partial class Storage : IDisposable
         }
     }
 
-    /// <summary>The replica that writes a store from now on, and what knows the room on its disk.</summary>
+    /// <summary>Creates the replica that writes to a store, and the monitor of its disk space.</summary>
     private static (Replica Replica, DiskSpace Space) ReplicaOn(
         RocksStore store, ServerOptions options, DataDirectory directory, ILoggerFactory loggers, IMeterFactory meters)
     {
@@ -203,7 +203,7 @@ internal sealed partial class Storage : IDisposable
             CompactsAtOnce = !RocksStore.IsIn(directory.Store),
         };
 
-    /// <summary>A store of this process, and the log in a database, all of whose records the store has then.</summary>
+    /// <summary>Opens the local store and the shared log in the database, and catches up with that log.</summary>
     private static async Task<Storage> OpenShared(
         ServerOptions options, DataDirectory directory, bool anew, CommitLogOptions logOptions, ILoggerFactory loggers, IMeterFactory meters, CancellationToken cancellationToken)
     {
@@ -254,7 +254,9 @@ internal sealed partial class Storage : IDisposable
         }
     }
 
-    /// <summary>Nothing of a damaged store is rewritten: whoever mends the one file finds the others as they were.</summary>
+    /// <summary>
+    /// Verifies the store before RocksDB compactions start, so that a damaged store is not rewritten and one file can be repaired with the others unchanged.
+    /// </summary>
     private static async Task Verify(RocksStore store, CancellationToken cancellationToken)
     {
         if (store.SizeBytes <= VerifiedAtStartBytes)

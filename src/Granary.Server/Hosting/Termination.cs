@@ -3,8 +3,8 @@ using System.Runtime.InteropServices;
 namespace Granary.Server.Hosting;
 
 /// <summary>
-/// SIGINT and SIGTERM as a token, from before the first thing is done that would have to be undone. Whoever is told to stop finishes what it
-/// does; one that does not, or is told a second time, is ended.
+/// Exposes SIGINT and SIGTERM as a token, from before the first action that would need cleanup. After a signal the command finishes its
+/// work. If that times out or a second signal arrives, the process exits.
 /// </summary>
 internal sealed class Termination : IDisposable
 {

@@ -20,7 +20,7 @@ using Orleans.Runtime;
 
 namespace Granary.Server.Hosting;
 
-/// <summary>Composes the web application: listeners, services, what a request passes on its way.</summary>
+/// <summary>Composes the web application: listeners, services and the middleware pipeline.</summary>
 internal static class WebComposition
 {
     /// <summary>All that needs no storage yet.</summary>
@@ -31,7 +31,7 @@ internal static class WebComposition
         builder.Services.AddSingleton<IHostLifetime, NoLifetime>();
         if (isProgram)
         {
-            // Under systemd: says when it is ready and when it stops. The form of the log stays what it is set to be.
+            // Notifies systemd of readiness and shutdown. The configured log format is kept.
             builder.Services.AddSystemd();
         }
 
@@ -47,7 +47,7 @@ internal static class WebComposition
         builder.UseOrleans(silo => silo.UseGranary(options));
         if (options.Engine == Engine.Postgres)
         {
-            // Behind the silo, and before the ports of clients.
+            // Starts after the silo, and before the client ports open.
             builder.Services.AddHostedService<Campaign>();
             builder.Services.AddHostedService(static services => services.GetRequiredService<MemberDirectory>());
             builder.Services.AddHostedService<PeerProbes>();
@@ -98,7 +98,7 @@ internal static class WebComposition
             grpc.MaxSendMessageSize = null;
             grpc.EnableDetailedErrors = false;
 
-            // MethodTable answers them.
+            // MethodTable responds to them.
             grpc.IgnoreUnknownServices = true;
             if (options.AuditLog is not null)
             {
@@ -111,7 +111,7 @@ internal static class WebComposition
         return builder;
     }
 
-    /// <summary>The application, when the storage is there.</summary>
+    /// <summary>Builds the application, once the storage is open.</summary>
     public static async Task<WebApplication> Assemble(WebApplicationBuilder builder)
     {
         var app = builder.Build();
@@ -133,7 +133,7 @@ internal static class WebComposition
 
         app.Run(MethodTable.Serve);
 
-        // The descriptors of the API are long to make, and a processor is free until the silo is there.
+        // The API's descriptors are slow to build, and a CPU is idle while the silo is built.
         _ = EtcdServices.All;
         await silo;
         app.Services.BeginInstruments();

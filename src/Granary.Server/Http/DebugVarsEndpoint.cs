@@ -66,7 +66,8 @@ internal static class DebugVarsEndpoint
         json.WriteEndObject();
     }
 
-    // What is ordered by one member is committed by it, and applied before anybody is told.
+    // One member orders, commits and applies a write before it is acknowledged, so the applied index is also reported as the commit
+    // index.
     private static void WriteLog(Utf8JsonWriter json, IServiceProvider services)
     {
         var state = services.GetRequiredService<Replica>().State;

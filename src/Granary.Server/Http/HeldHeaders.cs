@@ -1,11 +1,12 @@
 namespace Granary.Server.Http;
 
 /// <summary>
-/// Bounds what the headers of all requests under way hold. HTTP/2 lets a client repeat 4 KiB of them by a byte each time, and each is a string of its own here.
+/// Limits the memory held by the headers of all requests in flight. With HTTP/2, one byte can repeat 4 KiB of headers, and each repetition becomes a separate
+/// string.
 /// </summary>
 internal sealed class HeldHeaders
 {
-    // Of one request, in characters: what almost all have is not counted.
+    // The characters per request that are not counted. Almost all requests stay below this.
     private const int Ordinary = 4 << 10;
 
     private const long Most = 32 << 20;
@@ -13,8 +14,8 @@ internal sealed class HeldHeaders
     private long _held;
 
     /// <summary>Counts the headers of a request, unless that would be too much.</summary>
-    /// <param name="headers">Of the request.</param>
-    /// <param name="taken">What is to be given back when the request has ended.</param>
+    /// <param name="headers">The request's headers.</param>
+    /// <param name="taken">The amount to release when the request has ended.</param>
     public bool TryTake(IHeaderDictionary headers, out long taken)
     {
         taken = 0;

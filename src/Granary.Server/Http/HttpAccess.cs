@@ -9,31 +9,30 @@ using Grpc.Core;
 namespace Granary.Server.Http;
 
 /// <summary>
-/// Who may use HTTP from where: pages of other origins as far as --cors names them, and only under host names that --host-whitelist has,
-/// which keeps out pages that had a name of theirs point here.
+/// Access control for HTTP. Pages of other origins must be allowed by --cors, and host names by --host-whitelist, which protects against DNS rebinding.
 /// </summary>
 /// <param name="options">What is allowed.</param>
-/// <param name="isAuthOn">Whether users are asked for.</param>
+/// <param name="isAuthOn">Whether authentication is enabled.</param>
 internal sealed class HttpAccess(ServerOptions options, Func<bool> isAuthOn)
 {
     private const string Any = "*";
 
-    // What a browser says of the page that a request is for; no page can change it.
+    // The browser's statement of how the requesting page relates to this server. A page cannot change it.
     private const string Site = "Sec-Fetch-Site";
 
     private readonly HashSet<string> _named = [.. options.CorsOrigins ?? []];
 
-    // As etcd does, so that a page can read what stays open to it, and why the rest is refused.
+    // All origins by default, as in etcd, so that a page can read the endpoints that remain open to it, and the errors of the others.
     private readonly HashSet<string> _readers = [.. options.CorsOrigins ?? [Any]];
     private readonly HashSet<string> _hosts = new(options.HostWhitelist, StringComparer.OrdinalIgnoreCase);
 
-    /// <summary>Whether a browser sends it for a page of another origin that --cors does not name. Others than browsers are never meant.</summary>
+    /// <summary>Whether a browser sent the request for a page of another origin that --cors does not allow. Never true for other clients.</summary>
     public bool IsOfStrangePage(HttpRequest request)
     {
         var origin = request.Headers.Origin.ToString();
         var isForeign = request.Headers[Site].ToString() switch
         {
-            // Without TLS browsers say it to this machine only.
+            // Without TLS, browsers send this header only to localhost.
             "" => origin.Length > 0 && !IsOf(origin, request.Headers.Host),
             // Also behind a proxy that has changed the host.
             "same-origin" or "none" => false,
@@ -42,7 +41,7 @@ internal sealed class HttpAccess(ServerOptions options, Func<bool> isAuthOn)
         return isForeign && !_named.Contains(Any) && !_named.Contains(origin);
     }
 
-    /// <summary>Sets the headers for pages of other origins. True when the request has been answered: it was refused, or it only asked for them.</summary>
+    /// <summary>Sets the CORS headers. True if the request has been handled: it was rejected, or it was a preflight request.</summary>
     public async ValueTask<bool> Answers(HttpContext context)
     {
         // Request.Host would decode Punycode, and throw if that is malformed.
@@ -55,7 +54,7 @@ internal sealed class HttpAccess(ServerOptions options, Func<bool> isAuthOn)
             return true;
         }
 
-        // The gateway's calls have no certificate: whoever has one would take themselves for its user.
+        // Gateway calls do not carry the client certificate, so its holder would wrongly expect to act as the certificate's user.
         if (context.Features.Get<CertificateUser>()?.Name is { Length: > 0 } && isAuthOn()
             && (GatewayRoutes.Owns(context.Request.Path.Value!) || context.Request.Path == ChildrenEndpoint.FullPath))
         {

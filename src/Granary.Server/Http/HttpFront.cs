@@ -23,7 +23,7 @@ internal sealed partial class HttpFront
     private readonly HeldHeaders _headers = new();
     private readonly HealthEndpoints _health;
     private readonly GatewayEndpoint? _gateway;
-    // Its files are read when somebody wants them.
+    // Its files are loaded on first use.
     private readonly Lazy<ConsoleEndpoint>? _console;
 
     /// <param name="grpc">Serves gRPC.</param>
@@ -31,11 +31,11 @@ internal sealed partial class HttpFront
     /// <param name="health">Serves health.</param>
     /// <param name="routes">The calls that can be made with JSON.</param>
     /// <param name="options">What is served at all.</param>
-    /// <param name="loggers">Told of what should not happen.</param>
+    /// <param name="loggers">Receives unexpected errors.</param>
     /// <param name="history">Serves the console's last hour, where there is a console.</param>
     /// <param name="children">Serves the folders of its tree.</param>
     /// <param name="dashboard">Serves Orleans' dashboard, where it is on.</param>
-    /// <param name="replica">Knows whether users are asked for.</param>
+    /// <param name="replica">Reports whether authentication is enabled.</param>
     public HttpFront(
         RequestDelegate grpc, RequestDelegate metrics, HealthEndpoints health, GatewayRoutes routes, ServerOptions options, ILoggerFactory loggers,
         HistoryEndpoint? history = null, ChildrenEndpoint? children = null, GrainDashboardEndpoint? dashboard = null,
@@ -53,7 +53,7 @@ internal sealed partial class HttpFront
 
     public Task Serve(HttpContext context)
     {
-        // A client may begin calls and leave them faster than they are served: those must not keep others waiting.
+        // A client can start and cancel calls faster than they are served. Those calls must not delay others.
         if (context.RequestAborted.IsCancellationRequested)
         {
             return Task.CompletedTask;
@@ -85,7 +85,7 @@ internal sealed partial class HttpFront
     {
         var purpose = context.Features.Get<ListenerFeature>()?.Purpose ?? ListenerPurpose.All;
         var isGrpc = context.Request.ContentType?.StartsWith(CallStatus.ContentType, StringComparison.OrdinalIgnoreCase) is true;
-        // A browser can send gRPC as well, though it cannot read the answer.
+        // A browser can also send gRPC, although it cannot read the response.
         return isGrpc && purpose.HasFlag(ListenerPurpose.Grpc) && !_access.IsOfStrangePage(context.Request) ? _grpc(context) : ServeHttp(context, purpose);
     }
 

@@ -2,14 +2,14 @@ using System.Text;
 
 namespace Granary.Server.Http;
 
-/// <summary>Answers for people and scripts.</summary>
+/// <summary>Plain-text responses for people and scripts.</summary>
 internal static class PlainText
 {
     public const string Type = "text/plain; charset=utf-8";
 
     public static Task NotFound(HttpContext context) => Write(context, StatusCodes.Status404NotFound, "404 page not found\n");
 
-    /// <summary>Whether the request may only be a GET and is one; otherwise it has been refused.</summary>
+    /// <summary>Returns whether the request is a GET, and rejects it otherwise.</summary>
     public static async ValueTask<bool> IsGet(HttpContext context)
     {
         if (HttpMethods.IsGet(context.Request.Method))
@@ -29,7 +29,9 @@ internal static class PlainText
         return Write(context, text, type);
     }
 
-    /// <summary>Answers with this alone. Its length is told, so that head and body leave together: some clients give up right behind the head.</summary>
+    /// <summary>
+    /// Writes a complete response. The length is set, so that headers and body are sent together: some clients stop reading right after the headers.
+    /// </summary>
     public static Task Write(HttpContext context, string text, string type = Type)
     {
         context.Response.ContentType = type;

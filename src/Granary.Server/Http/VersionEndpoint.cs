@@ -2,7 +2,7 @@ using Granary.Server.Gateway;
 
 namespace Granary.Server.Http;
 
-/// <summary>Tells the versions, numbers only: clients take them apart.</summary>
+/// <summary>Reports the versions as plain numbers, because clients parse them.</summary>
 internal static class VersionEndpoint
 {
     public static async Task Serve(HttpContext context)

@@ -9,16 +9,15 @@ using Grpc.Core;
 namespace Granary.Server.Identity;
 
 /// <summary>
-/// Knows on whose behalf a call is made: by the token in its headers, else by the certificate of its connection. A call from within the process says it
-/// itself.
+/// Identifies the caller by the token in the headers, otherwise by the connection's certificate. An in-process call specifies its caller itself.
 /// </summary>
 internal sealed class Callers(Replica replica, ITokens tokens)
 {
     private const string TokenHeader = "token";
     private const string BearerPrefix = "Bearer ";
 
-    /// <summary>Whose call it is; nobody's where authentication is off, whatever token it has.</summary>
-    /// <exception cref="EtcdException">It has a token, and that is nobody's.</exception>
+    /// <summary>The caller; anonymous if authentication is disabled, whatever token the call has.</summary>
+    /// <exception cref="EtcdException">The call has an invalid token.</exception>
     public Caller Of(ServerCallContext context)
     {
         var auth = replica.State.Auth;
@@ -37,7 +36,7 @@ internal sealed class Callers(Replica replica, ITokens tokens)
             ?? (http.Features.Get<CertificateUser>()?.Name is { Length: > 0 } name ? Caller.Of(name) : Caller.Nobody);
     }
 
-    /// <summary>Whether it is a user's call, or the server's own; where authentication is off everybody's is.</summary>
+    /// <summary>Whether the caller is a known user or the server itself; always true if authentication is disabled.</summary>
     public bool IsUser(ServerCallContext context) => KnownOf(context) is { } caller && IsUser(caller);
 
     /// <inheritdoc cref="IsUser(ServerCallContext)"/>
@@ -47,11 +46,11 @@ internal sealed class Callers(Replica replica, ITokens tokens)
         return !auth.IsEnabled || caller.IsServer || (caller.User is { } name && auth.Users.ContainsKey(name));
     }
 
-    /// <summary>The name of the user whose call it is, as far as that is known; null for nobody.</summary>
+    /// <summary>The caller's user name; null if the caller is anonymous or unknown.</summary>
     public string? NameOf(ServerCallContext context) => KnownOf(context)?.User;
 
-    /// <summary>Whose call it is, of one that every user may make.</summary>
-    /// <exception cref="EtcdException">It is not a user's.</exception>
+    /// <summary>The caller of a method that every user may call.</summary>
+    /// <exception cref="EtcdException">The caller is not an authenticated user.</exception>
     public Caller User(ServerCallContext context)
     {
         var caller = Of(context);
@@ -59,8 +58,8 @@ internal sealed class Callers(Replica replica, ITokens tokens)
         return caller;
     }
 
-    /// <summary>Whose call it is, of one that only who has the role root may make.</summary>
-    /// <exception cref="EtcdException">It is not one of those.</exception>
+    /// <summary>The caller of a method that requires the root role.</summary>
+    /// <exception cref="EtcdException">The caller does not have the root role.</exception>
     public Caller Admin(ServerCallContext context)
     {
         var caller = Of(context);
@@ -68,19 +67,19 @@ internal sealed class Callers(Replica replica, ITokens tokens)
         return caller;
     }
 
-    /// <summary>Sees to it that a request that is no call is of somebody who has the role root. Its certificate says nothing, as with the gateway.</summary>
-    /// <exception cref="EtcdException">It is not.</exception>
+    /// <summary>Requires the root role for a plain HTTP request. As in the gateway, its certificate is ignored.</summary>
+    /// <exception cref="EtcdException">The caller does not have the root role.</exception>
     public void Admin(IHeaderDictionary headers) => EtcdException.ThrowIf(AccessRules.CheckAdmin(replica.State.Auth, Of(headers)));
 
-    /// <summary>Whose request it is that is no call. Its certificate says nothing, as with the gateway.</summary>
-    /// <exception cref="EtcdException">It has a token, and that is nobody's.</exception>
+    /// <summary>The caller of a plain HTTP request. As in the gateway, its certificate is ignored.</summary>
+    /// <exception cref="EtcdException">The request has an invalid token.</exception>
     public Caller Of(IHeaderDictionary headers)
     {
         var auth = replica.State.Auth;
         return auth.IsEnabled ? ByToken(auth, headers) ?? Caller.Nobody : Caller.Nobody;
     }
 
-    /// <summary>The name of the user whose request it is that is no call, as far as that is known; null for nobody.</summary>
+    /// <summary>The user name of a plain HTTP request; null if the caller is anonymous or unknown.</summary>
     public string? NameOf(IHeaderDictionary headers)
     {
         try
@@ -93,7 +92,7 @@ internal sealed class Callers(Replica replica, ITokens tokens)
         }
     }
 
-    /// <summary>Whether whoever has this token has the role root; where authentication is off everybody may do what that role may.</summary>
+    /// <summary>Whether a token's user has the root role; always true if authentication is disabled.</summary>
     public bool IsAdmin(string? token)
     {
         var auth = replica.State.Auth;

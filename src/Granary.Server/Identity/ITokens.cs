@@ -4,19 +4,19 @@ using Granary.Protos;
 
 namespace Granary.Server.Identity;
 
-/// <summary>Gives tokens to users who have proved who they are, and knows whose a token is.</summary>
+/// <summary>Issues tokens to authenticated users, and resolves tokens to callers.</summary>
 internal interface ITokens
 {
     /// <summary>A new token for a user.</summary>
     /// <param name="auth">The state in which the user's password was found to be right.</param>
     /// <param name="user">The user in that state.</param>
     /// <param name="index">The applied index of that state.</param>
-    /// <exception cref="Mvcc.Errors.EtcdException">Tokens are not given here.</exception>
+    /// <exception cref="Mvcc.Errors.EtcdException">This server does not issue tokens.</exception>
     string Assign(AuthState auth, User user, long index);
 
-    /// <summary>What other silos must know of a token that was given here for it to be good there; null for nothing.</summary>
+    /// <summary>The session that other members need in order to accept a token issued here; null if they need none.</summary>
     Session? Share(string token, long index);
 
-    /// <summary>Whose a token is in a state; null when it is nobody's, or no longer.</summary>
+    /// <summary>Resolves a token in an auth state; null if it is invalid or has expired.</summary>
     Caller? Find(AuthState auth, string token);
 }

@@ -8,7 +8,7 @@ namespace Granary.Server.Identity;
 
 /// <summary>The keys of JSON web tokens, for a method that they can be used with.</summary>
 /// <param name="Method">The method's name in RFC 7518.</param>
-/// <param name="Verifying">Recognizes tokens.</param>
+/// <param name="Verifying">Verifies tokens.</param>
 /// <param name="Signing">Signs tokens; null where others do.</param>
 internal sealed record JwtKeys(string Method, SecurityKey Verifying, SecurityKey? Signing)
 {

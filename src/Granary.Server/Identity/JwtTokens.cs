@@ -10,15 +10,15 @@ using Microsoft.IdentityModel.Tokens;
 namespace Granary.Server.Identity;
 
 /// <summary>
-/// JSON web tokens: who has the key can make and recognize them, nobody keeps them. Each names its user and the auth revision at which it
-/// was given: for keys it holds at no later one. Its time is not renewed.
+/// Stateless JSON web tokens, which any holder of the key can issue and verify. Each names its user and the auth revision at which it was issued; it grants no
+/// access to keys at a later auth revision. Its expiry is not extended by use.
 /// </summary>
 internal sealed partial class JwtTokens : ITokens
 {
     private const string UserClaim = "username";
     private const string RevisionClaim = "revision";
 
-    // To recognize a signature takes longer than most requests: what was recognized is remembered, and all forgotten when it is too much.
+    // Verifying a signature takes longer than most requests, so verified tokens are cached. The cache is cleared when it is full.
     private const int MaxRemembered = 10_000;
 
     private readonly JwtKeys _keys;
@@ -56,7 +56,7 @@ internal sealed partial class JwtTokens : ITokens
 
     public string Assign(AuthState auth, User user, long index) => Sign(user.Name.ToStringUtf8(), auth.Revision);
 
-    // Whoever has the key knows whose it is.
+    // Every member that has the key can verify the token.
     public Session? Share(string token, long index) => null;
 
     public Caller? Find(AuthState auth, string token)
@@ -90,7 +90,7 @@ internal sealed partial class JwtTokens : ITokens
             return null;
         }
 
-        // As what it is: the library would make a name out of a number.
+        // Read the claim as an object: the library would convert a number to a string.
         if (!token.TryGetPayloadValue<object>(UserClaim, out var name) || name is not string user || !token.TryGetPayloadValue<long>(RevisionClaim, out var revision) || revision < 0)
         {
             return null;
@@ -99,7 +99,7 @@ internal sealed partial class JwtTokens : ITokens
         return (Caller.Of(user, (ulong)revision), Time(token, JwtRegisteredClaimNames.Nbf, DateTimeOffset.MinValue), Time(token, JwtRegisteredClaimNames.Exp, DateTimeOffset.MaxValue));
     }
 
-    // One that is there and no time is no reason to do without.
+    // A claim that is present but is not a valid time invalidates the token.
     private static DateTimeOffset Time(JsonWebToken token, string claim, DateTimeOffset absent) =>
         !token.TryGetPayloadValue<object>(claim, out _) ? absent
         : token.TryGetPayloadValue<long>(claim, out var seconds) && seconds is >= 0 and < 253_402_300_800 ? DateTimeOffset.FromUnixTimeSeconds(seconds)
@@ -116,7 +116,7 @@ internal sealed partial class JwtTokens : ITokens
         });
     }
 
-    /// <summary>Makes a token and recognizes it, so that keys which do not fit each other or the method are found before anybody logs in.</summary>
+    /// <summary>Signs and verifies a token, so that keys that do not match each other or the method are detected before the first login.</summary>
     private void Try(JwtOptions options)
     {
         if (_keys.Signing is null)

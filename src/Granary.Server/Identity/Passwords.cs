@@ -7,31 +7,31 @@ using Crypt = BCrypt.Net.BCrypt;
 namespace Granary.Server.Identity;
 
 /// <summary>
-/// Hashes passwords and compares them with hashes, which takes long on purpose. So only a part of the processors does it at a time, and
-/// only so many may wait: a flood of logins takes neither the machine nor its memory.
+/// Hashes and verifies passwords, which is deliberately slow. Only some of the CPUs do so at a time, and the queue is bounded, so that a flood of logins
+/// exhausts neither CPU nor memory.
 /// </summary>
-/// <param name="cost">Of new hashes: each step doubles the time that one takes.</param>
+/// <param name="cost">The bcrypt cost of new hashes; each increment doubles the time.</param>
 internal sealed class Passwords(int cost) : IDisposable
 {
-    /// <summary>What a hash that is made here at least and at most may cost, and what it costs unless it is said.</summary>
+    /// <summary>The minimum, maximum and default cost of new hashes.</summary>
     public const int LeastCost = 4, MostCost = 31, DefaultCost = 10;
 
     private const int MaxBytes = 72;
     private const int MaxWaiting = 1000;
 
-    // Longer ones are not kept waiting: a thousand of them would take the memory.
+    // Longer passwords are rejected without queuing: a thousand of them would use too much memory.
     private const int MostSaid = 4096;
 
-    // Half of the processors, one at least.
+    // Half of the CPUs, and at least one.
     private readonly SemaphoreSlim _slots = new(Math.Max(1, Environment.ProcessorCount / 2));
 
-    // For users that do not exist: they must not be told from others by the time that it takes to refuse them.
+    // A dummy hash for unknown users, so that the time of a rejection does not reveal whether a user exists.
     private readonly Lazy<ByteString> _nobodys = new(() => ByteString.CopyFromUtf8(Crypt.HashPassword("", cost)));
     private int _waiting;
 
     public void Dispose() => _slots.Dispose();
 
-    /// <summary>Why a password can't be a user's, or null.</summary>
+    /// <summary>The reason why a password is not allowed, or null.</summary>
     public static EtcdError? Check(string password) => Encoding.UTF8.GetByteCount(password) > MaxBytes ? EtcdError.PasswordTooLong : null;
 
     /// <summary>The hash of a password, which is checked already.</summary>
@@ -39,10 +39,10 @@ internal sealed class Passwords(int cost) : IDisposable
     public Task<ByteString> Hash(string password, CancellationToken cancellationToken) =>
         Work(() => ByteString.CopyFromUtf8(Crypt.HashPassword(password, cost)), cancellationToken);
 
-    /// <summary>Whether a password is the one of a hash. As in etcd, what is beyond its first 72 bytes does not count.</summary>
-    /// <param name="password">What somebody says.</param>
-    /// <param name="hash">What is known; null when there is no such user, and then it is false, at the same price.</param>
-    /// <param name="cancellationToken">Leaves.</param>
+    /// <summary>Whether a password matches a hash. As in etcd, only its first 72 bytes count.</summary>
+    /// <param name="password">The supplied password.</param>
+    /// <param name="hash">The stored hash; null for an unknown user, which yields false in the same time.</param>
+    /// <param name="cancellationToken">A token that cancels the wait.</param>
     /// <exception cref="EtcdException">Too many are waiting.</exception>
     public Task<bool> Verify(string password, ByteString? hash, CancellationToken cancellationToken) => password.Length > MostSaid ? Task.FromResult(false) : Work(
         () =>
@@ -53,7 +53,7 @@ internal sealed class Passwords(int cost) : IDisposable
             }
             catch (Exception exception) when (exception is SaltParseException or ArgumentException or FormatException or IndexOutOfRangeException)
             {
-                // What is stored is no hash: nobody gets in by it.
+                // The stored value is not a valid hash, so no password matches.
                 return false;
             }
         },

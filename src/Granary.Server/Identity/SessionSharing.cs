@@ -5,8 +5,8 @@ using Orleans.Runtime;
 namespace Granary.Server.Identity;
 
 /// <summary>
-/// Tells the other silos of each simple token that is given here, before its user has it, so that it is good on all of them. A silo that cannot
-/// be reached, or joins later, does not know it; whoever comes there with it is told so, and logs in again.
+/// Sends each simple token to the other members before its user receives it, so that it is valid on all of them. A member that is unreachable or
+/// joins later rejects the token, and the client then logs in again.
 /// </summary>
 internal sealed class SessionSharing(IGrainFactory grains, ISiloStatusOracle silos, ILocalSiloDetails silo, ServerOptions options)
 {

@@ -8,8 +8,8 @@ using Granary.Protos;
 namespace Granary.Server.Identity;
 
 /// <summary>
-/// Tokens that only the processes of this cluster know: random letters, a dot, an index of the log. Each use gives a token its full time again. It ends
-/// with its user, with the password by which it was got, and when authentication is turned off.
+/// Tokens that only this cluster's members know: random letters, a dot, and a log index. Each use restarts a token's TTL. A token becomes invalid when
+/// its user is deleted, the password changes or authentication is disabled.
 /// </summary>
 internal sealed class SimpleTokens(TimeSpan timeToLive, TimeProvider time) : ITokens, ISessions
 {
@@ -18,11 +18,11 @@ internal sealed class SimpleTokens(TimeSpan timeToLive, TimeProvider time) : ITo
 
     private static readonly TimeSpan SweepInterval = TimeSpan.FromSeconds(1);
 
-    // Found by a hash that is seeded anew for each process: how long a look-up takes tells nothing of the tokens there are.
+    // The hash is seeded per process, so the duration of a lookup reveals nothing about the existing tokens.
     private readonly ConcurrentDictionary<string, HeldSession> _sessions = new(StringComparer.Ordinal);
     private long _sweptAt = time.GetTimestamp();
 
-    /// <summary>Tokens that are held, spent ones that nobody has swept away included.</summary>
+    /// <summary>The number of stored tokens, including expired ones that have not been swept yet.</summary>
     public int Count => _sessions.Count;
 
     public string Assign(AuthState auth, User user, long index)

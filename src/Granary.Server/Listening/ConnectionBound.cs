@@ -3,14 +3,14 @@ using Microsoft.AspNetCore.Connections;
 namespace Granary.Server.Listening;
 
 /// <summary>
-/// How many connections there may be, and how many of them strangers: a stranger has yet to finish the handshake of TLS and to say its first
-/// bytes. Where there are too many of either, the stranger that has taken longest is cut off; whoever is known stays.
+/// Limits the number of connections, and separately that of pending ones, which have not yet completed the TLS handshake and sent their
+/// first bytes. When either limit is exceeded, the oldest pending connection is closed; established ones are kept.
 /// </summary>
-/// <param name="most">Connections at a time.</param>
-/// <param name="mostStrangers">Of them strangers.</param>
+/// <param name="most">The maximum number of connections.</param>
+/// <param name="mostStrangers">The maximum number of pending connections.</param>
 internal sealed class ConnectionBound(int most, int mostStrangers)
 {
-    /// <summary>Strangers that a server has at most: each holds the state of a handshake.</summary>
+    /// <summary>A server's limit on pending connections, each of which holds the state of a handshake.</summary>
     public const int MostStrangers = 4096;
 
     private readonly Lock _lock = new();
@@ -69,7 +69,7 @@ internal sealed class ConnectionBound(int most, int mostStrangers)
         }
     }
 
-    /// <summary>The connection has shown that there is a client behind it.</summary>
+    /// <summary>Marks a connection as established, because its client has sent data.</summary>
     public static void Known(ConnectionContext connection) => connection.Features.Get<Place>()!.Know();
 
     private sealed class Place(ConnectionBound bound, LinkedListNode<ConnectionContext> stranger)

@@ -9,25 +9,25 @@ using Microsoft.AspNetCore.Server.Kestrel.Transport.Sockets;
 
 namespace Granary.Server.Listening;
 
-/// <summary>Opens the listeners, each for what it serves, with the bounds that keep a silent or greedy client from costing anything.</summary>
+/// <summary>Opens the listeners, each for its purpose, with limits that protect against idle or greedy clients.</summary>
 internal static class Listeners
 {
     // Kestrel doubles its limit to bound the streams that it still tracks, in an int: more would turn into a small bound.
     private const uint MaxStreamsPerConnection = 1 << 29;
 
-    // Of a request: long tokens fit.
+    // The limit per request; large enough for long tokens.
     private const int MaxHeaderBytes = 128 << 10;
 
     // Repeating a header costs Kestrel time that is quadratic in this number.
     private const int MaxHeaderCount = 500;
 
-    // Of a connection. All requests in it are begun before any is served, and each byte of it may stand for 4 KiB of headers.
+    // The read buffer of a connection. All requests in it are started before any is served, and each byte may expand to 4 KiB of headers.
     private const int ReadAtOnce = 16 << 10;
 
     private const int AskedAfterSeconds = 15;
     private const int AskedTimes = 9;
 
-    // Those who watch the server are few, and reach it also when clients are too many.
+    // Monitoring has its own small limit, so that it can connect even when the client limit is reached.
     private const int MostMonitoring = 64;
 
     public static void Configure(KestrelServerOptions kestrel, ServerOptions options)
@@ -39,7 +39,7 @@ internal static class Listeners
         kestrel.Limits.MaxRequestHeaderCount = MaxHeaderCount;
         kestrel.Limits.MaxRequestBodySize = null;
 
-        // Of a connection: below it much that is sent at once, a snapshot above all, stops for each handful of frames.
+        // Per connection. With less, a bulk response, especially a snapshot, stalls every few frames.
         kestrel.Limits.MaxResponseBufferSize = 256 << 10;
         kestrel.Limits.MinRequestBodyDataRate = null;
         kestrel.Limits.MinResponseDataRate = null;
@@ -68,8 +68,8 @@ internal static class Listeners
     }
 
     /// <summary>
-    /// A socket whose connections ask their other end, while nothing is said, whether it is there yet: clients that have lost their power or their
-    /// network say no goodbye, and a watch may have nothing to say for weeks. As often as etcd's.
+    /// Binds a socket with TCP keep-alives at etcd's intervals. A client that loses power or its network does not close its connection, and a watch may be idle
+    /// for weeks.
     /// </summary>
     private static Socket Bind(EndPoint endpoint)
     {
@@ -87,7 +87,7 @@ internal static class Listeners
 
         if (endpoint is IPEndPoint)
         {
-            // Connections have what their listener has.
+            // Accepted connections inherit these options.
             socket.SetSocketOption(SocketOptionLevel.Socket, SocketOptionName.KeepAlive, true);
             socket.SetSocketOption(SocketOptionLevel.Tcp, SocketOptionName.TcpKeepAliveTime, AskedAfterSeconds);
             socket.SetSocketOption(SocketOptionLevel.Tcp, SocketOptionName.TcpKeepAliveInterval, AskedAfterSeconds);
@@ -97,7 +97,7 @@ internal static class Listeners
         return socket;
     }
 
-    /// <summary>A process that was killed leaves the file of its socket, where nobody else could listen any more. One at which somebody listens stays.</summary>
+    /// <summary>Removes the socket file that a killed process has left, which would prevent binding. A file that still has a listener is kept.</summary>
     private static void RemoveIfLeft(UnixDomainSocketEndPoint endpoint)
     {
         var file = new FileInfo(endpoint.ToString());
@@ -117,7 +117,7 @@ internal static class Listeners
         }
     }
 
-    // Kestrel takes no less; none at all is for ever.
+    // Kestrel's minimum is one second. Zero means infinite.
     private static TimeSpan AtLeastASecond(TimeSpan time) =>
         time == TimeSpan.Zero ? TimeSpan.MaxValue : time < TimeSpan.FromSeconds(1) ? TimeSpan.FromSeconds(1) : time;
 

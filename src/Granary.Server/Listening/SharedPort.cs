@@ -10,8 +10,8 @@ using Microsoft.AspNetCore.Server.Kestrel.Core.Features;
 namespace Granary.Server.Listening;
 
 /// <summary>
-/// HTTP/1.1 and HTTP/2 on one port. Kestrel lets the handshake of TLS choose between the two and takes HTTP/1.1 where there is none, or where
-/// the client has not chosen; so whoever begins with HTTP/2's preface is marked as if a handshake had chosen it.
+/// HTTP/1.1 and HTTP/2 on one port. Kestrel selects the protocol in the TLS handshake, and uses HTTP/1.1 if there is no handshake or the client
+/// has not chosen. A connection that starts with the HTTP/2 preface is therefore marked as if a handshake had selected HTTP/2.
 /// </summary>
 internal static class SharedPort
 {
@@ -20,14 +20,14 @@ internal static class SharedPort
 
     /// <param name="listen">The listener.</param>
     /// <param name="feature">What it serves.</param>
-    /// <param name="patience">How long a new connection may say nothing.</param>
+    /// <param name="patience">How long a new connection may remain silent.</param>
     public static void ServeBoth(this ListenOptions listen, ListenerFeature feature, TimeSpan patience)
     {
         listen.Protocols = HttpProtocols.Http1AndHttp2;
         listen.Use(next => async connection =>
         {
             connection.Features.Set(feature);
-            // A server that stops does not wait for those who have said nothing.
+            // A stopping server does not wait for connections that have sent no data.
             var stopping = connection.Features.Get<IConnectionLifetimeNotificationFeature>()?.ConnectionClosedRequested ?? CancellationToken.None;
             using var tooLate = CancellationTokenSource.CreateLinkedTokenSource(connection.ConnectionClosed, stopping);
             tooLate.CancelAfter(patience);
@@ -73,7 +73,7 @@ internal static class SharedPort
         }
     }
 
-    /// <summary>Whether it is the preface; null when that cannot be told yet.</summary>
+    /// <summary>Whether the buffer starts with the preface; null if more bytes are needed.</summary>
     private static bool? Matches(in ReadOnlySequence<byte> buffer)
     {
         Span<byte> start = stackalloc byte[PrefaceStart.Length];

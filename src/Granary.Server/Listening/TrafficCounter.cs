@@ -83,7 +83,7 @@ internal sealed class TrafficCounter
 
     private sealed class CountedWriter(PipeWriter inner, TrafficCounter traffic) : PipeWriter
     {
-        // What all connections count together is counted once for each flush: an answer is written in many pieces.
+        // The shared counter is updated once per flush, because a response is written in many chunks.
         private long _written;
 
         public override bool CanGetUnflushedBytes => inner.CanGetUnflushedBytes;
