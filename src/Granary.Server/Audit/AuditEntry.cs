@@ -6,10 +6,10 @@ namespace Granary.Server.Audit;
 
 /// <summary>One call in the audit log.</summary>
 /// <param name="Method">Service and method.</param>
-/// <param name="User">The user, or null for nobody; of a login the one who is named.</param>
+/// <param name="User">The user, or null if anonymous. For a login, the user that it names.</param>
 /// <param name="Peer">Where the call came from.</param>
-/// <param name="Request">What was asked for; its ranges are written, its values never.</param>
-/// <param name="Status">What came of it.</param>
+/// <param name="Request">The request. Its key ranges are logged, but never its values.</param>
+/// <param name="Status">The outcome.</param>
 /// <param name="Trace">The trace id, or null.</param>
 internal readonly record struct AuditEntry(string Method, string? User, string Peer, IMessage? Request, Status Status, string? Trace)
 {

@@ -9,10 +9,10 @@ using Grpc.Core.Interceptors;
 
 namespace Granary.Server.Audit;
 
-/// <summary>Notes calls in the audit log before they are answered: those that may write, those that log in, and all that are refused.</summary>
+/// <summary>Records calls in the audit log before their response is sent: calls that may write, logins, and all denied calls.</summary>
 internal sealed partial class AuditInterceptor(AuditLog audit, Callers callers, CallErrors errors, ILogger<AuditInterceptor> logger) : Interceptor
 {
-    // By their texts: some services give them other codes.
+    // Matched by message, because some services change the status code.
     private static readonly HashSet<string> Refusals =
     [
         EtcdError.UserEmpty.Text, EtcdError.PermissionDenied.Text, EtcdError.InvalidAuthToken.Text, EtcdError.AuthOldRevision.Text, EtcdError.AuthFailed.Text,
@@ -22,7 +22,7 @@ internal sealed partial class AuditInterceptor(AuditLog audit, Callers callers, 
     public override async Task<TResponse> UnaryServerHandler<TRequest, TResponse>(
         TRequest request, ServerCallContext context, UnaryServerMethod<TRequest, TResponse> continuation)
     {
-        // Before the call, which may end its user's token.
+        // Resolve the user first, because the call may invalidate its token.
         var user = UserOf(request as IMessage, context);
         TResponse response;
         try
@@ -46,7 +46,7 @@ internal sealed partial class AuditInterceptor(AuditLog audit, Callers callers, 
         var isNoted = false;
         try
         {
-            // With the first answer: what is told before the line is written nobody knows of.
+            // Record the call before its first response, so that no data leaves without an audit entry.
             await continuation(
                 request,
                 new Noted<TResponse>(responseStream, async _ =>
@@ -103,19 +103,19 @@ internal sealed partial class AuditInterceptor(AuditLog audit, Callers callers, 
         }
         catch (Exception exception)
         {
-            // What is not noted is not answered: its caller is told that nobody can say what became of it.
+            // A call that cannot be audited does not get its response. The caller is told that the outcome is unknown.
             TellNotWritten(logger, exception.Message);
             throw await errors.Map(new EtcdException(EtcdError.Timeout, outcomeUnknown: true), context);
         }
     }
 
-    // A watcher is refused in an answer, and its stream goes on.
+    // A watcher is denied in a response, and its stream continues.
     private static Status? RefusalOfWatch(object? response) =>
         response is WatchResponse { Created: true, Canceled: true } refused && refused.CancelReason.StartsWith("rpc error", StringComparison.Ordinal)
             ? new Status(StatusCode.PermissionDenied, refused.CancelReason)
             : null;
 
-    /// <summary>Whether a call was refused for who its caller is.</summary>
+    /// <summary>Whether a call failed authentication or authorization.</summary>
     public static bool IsRefusal(Status status) =>
         status.StatusCode is StatusCode.PermissionDenied or StatusCode.Unauthenticated || Refusals.Contains(status.Detail);
 

@@ -6,8 +6,8 @@ using Granary.Storage;
 namespace Granary.Server.Audit;
 
 /// <summary>
-/// Who did what: a line of JSON for each call that writes, logs in or is refused, with the system before the call is answered. So a line
-/// that belongs to an answer outlasts the process, though not the machine.
+/// The audit log: one JSON line for each call that writes, logs in or is denied. The line reaches the operating system before the response is sent, so it
+/// survives a crash of the process, but not one of the machine.
 /// </summary>
 internal sealed class AuditLog : IDisposable
 {
@@ -20,7 +20,7 @@ internal sealed class AuditLog : IDisposable
     private long _lookedAt;
 
     /// <param name="target">A file, to which is appended, or <c>stderr</c>.</param>
-    /// <param name="time">Tells the time of each line.</param>
+    /// <param name="time">The clock for the timestamps.</param>
     /// <exception cref="SettingsException">It cannot be written.</exception>
     public AuditLog(string target, TimeProvider time)
     {
@@ -38,8 +38,8 @@ internal sealed class AuditLog : IDisposable
         _lookedAt = time.GetTimestamp();
     }
 
-    /// <summary>Writes a line; it is with the system when this returns.</summary>
-    /// <exception cref="Exception">It is not, whatever the reason.</exception>
+    /// <summary>Writes a line, which has reached the operating system when this returns.</summary>
+    /// <exception cref="Exception">The line could not be written, for any reason.</exception>
     public void Write(in AuditEntry entry)
     {
         var buffer = new ArrayBufferWriter<byte>(256);
@@ -54,7 +54,7 @@ internal sealed class AuditLog : IDisposable
             OpenAnewIfMoved();
             if (_target.CanSeek)
             {
-                // Somebody may have emptied the file.
+                // The file may have been truncated.
                 _target.Seek(0, SeekOrigin.End);
             }
 
@@ -64,7 +64,7 @@ internal sealed class AuditLog : IDisposable
 
     public void Dispose() => _target.Dispose();
 
-    // Whoever rotates the file moves it away, and may put an empty one in its place.
+    // Log rotation moves the file away, and may replace it with an empty one.
     private void OpenAnewIfMoved()
     {
         if (_path is null || !_target.CanSeek || _time.GetElapsedTime(_lookedAt) < LookInterval)
@@ -82,7 +82,7 @@ internal sealed class AuditLog : IDisposable
         }
     }
 
-    // Without a buffer of its own: what is written is with the system.
+    // Unbuffered, so that each write reaches the operating system immediately.
     private Stream Open()
     {
         if (_path is null)
@@ -96,7 +96,7 @@ internal sealed class AuditLog : IDisposable
         return file;
     }
 
-    // A process that was killed may have left its last line unfinished. What comes next is not to be a part of that.
+    // A killed process may have left its last line unfinished. The next entry must start on a new line.
     private void EndLastLine(FileStream file)
     {
         if (!file.CanSeek || file.Length == 0)

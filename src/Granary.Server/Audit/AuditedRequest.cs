@@ -9,8 +9,8 @@ using Granary.Protos.Concurrency;
 namespace Granary.Server.Audit;
 
 /// <summary>
-/// What the audit log says of a request: the ranges that it reads and writes, leases, names of users and roles. Never a value, a password or a
-/// hash: what is not named here is left out.
+/// Selects what the audit log records of a request: the ranges that it reads and writes, leases, and the names of users and roles. Anything not listed here
+/// is omitted, so a value, a password or a hash is never logged.
 /// </summary>
 internal static class AuditedRequest
 {
@@ -211,10 +211,10 @@ internal static class AuditedRequest
         }
     }
 
-    /// <summary>A name, cut where it is longer than one that means something: what is refused is noted too, and anybody can ask for it.</summary>
+    /// <summary>Truncates an implausibly long name. Denied requests are also logged, and any client can send one.</summary>
     public static string Short(string name) => name.Length <= MostBytes ? name : $"{name[..MostBytes]}… ({name.Length} characters)";
 
-    // As text where it is some, else in hexadecimal behind a mark that no text begins with unless it is doubled.
+    // As text if it is valid UTF-8, otherwise as hexadecimal after \x. A leading backslash in text is doubled to keep the two distinct.
     private static string Text(ByteString bytes)
     {
         var shown = bytes.Span[..Math.Min(bytes.Length, MostBytes)];

@@ -8,21 +8,21 @@ using Grpc.Core;
 
 namespace Granary.Server.Audit;
 
-/// <summary>Answers requests that are no calls, those of the console, when they cannot be served, and notes those that are refused for who makes them.</summary>
-/// <param name="callers">Know who that is.</param>
-/// <param name="logger">Told when nothing can be noted.</param>
-/// <param name="audit">None where nothing is noted.</param>
+/// <summary>Writes the error responses for the console's plain HTTP requests, and audits those that fail authentication or authorization.</summary>
+/// <param name="callers">Identifies the caller.</param>
+/// <param name="logger">Receives failures to write the audit log.</param>
+/// <param name="audit">The audit log; null if it is disabled.</param>
 internal sealed class RefusedRequests(Callers callers, ILogger<RefusedRequests> logger, AuditLog? audit = null)
 {
-    /// <param name="context">Of the request.</param>
+    /// <param name="context">The request's context.</param>
     /// <param name="exception">Why it cannot be served.</param>
-    /// <param name="asked">What was asked for; null if its path says all.</param>
+    /// <param name="asked">The request to record; null if its path is sufficient.</param>
     public Task Answer(HttpContext context, EtcdException exception, IMessage? asked = null)
     {
         var status = new Status(exception.Error.Code, exception.Error.Text);
         if (AuditInterceptor.IsRefusal(status))
         {
-            // In the form of a call's.
+            // The same format as the peer of a gRPC call.
             var (address, port) = (context.Connection.RemoteIpAddress, context.Connection.RemotePort);
             var peer = address is null ? "unknown" : address.AddressFamily == AddressFamily.InterNetwork ? $"ipv4:{address}:{port}" : $"ipv6:[{address}]:{port}";
             try
@@ -32,7 +32,7 @@ internal sealed class RefusedRequests(Callers callers, ILogger<RefusedRequests> 
             }
             catch (Exception notWritten)
             {
-                // What is not noted is not answered, as with calls.
+                // As with gRPC calls, a request that cannot be audited does not get its response.
                 AuditInterceptor.TellNotWritten(logger, notWritten.Message);
                 status = new Status(EtcdError.Timeout.Code, EtcdError.Timeout.Text);
             }

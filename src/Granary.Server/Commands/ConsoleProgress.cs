@@ -2,7 +2,9 @@ using Spectre.Console;
 
 namespace Granary.Server.Commands;
 
-/// <summary>How long work shows on a terminal: a bar for each part of it, on standard error, so that output stays clean. Elsewhere nothing.</summary>
+/// <summary>
+/// Shows a progress bar for each phase of a long operation, on standard error so that the output stays clean. Shows nothing if that is redirected.
+/// </summary>
 internal static class ConsoleProgress
 {
     private static readonly IAnsiConsole Errors = AnsiConsole.Create(new AnsiConsoleSettings { Out = new AnsiConsoleOutput(Console.Error) });

@@ -1,8 +1,8 @@
 namespace Granary.Server.Commands;
 
-/// <summary>Shows how far long work is.</summary>
+/// <summary>Reports the progress of a long operation.</summary>
 internal interface IWorkProgress
 {
-    /// <summary>Begins a part of the work; what comes back is told of what was done since it was told last, in the unit of the total.</summary>
+    /// <summary>Starts a phase. The returned callback receives the amount done since its previous call, in the unit of the total.</summary>
     Action<long> Begin(string what, long total);
 }

@@ -8,10 +8,10 @@ namespace Granary.Server.Commands;
 /// <param name="File">The snapshot.</param>
 /// <param name="SkipHashCheck">Whether it need not have a hash.</param>
 /// <param name="AuthDisabled">Whether authentication is off in what is restored, though it is on in the snapshot.</param>
-/// <param name="BumpRevision">How much greater than the snapshot's the revision is to be; then what is before it is compacted.</param>
+/// <param name="BumpRevision">The amount to add to the snapshot's revision. Earlier revisions are then compacted.</param>
 internal sealed record Restore(string File, bool SkipHashCheck, bool AuthDisabled, ulong BumpRevision = 0)
 {
-    // Much is written at once, and nobody reads meanwhile.
+    // A large memtable, because a restore writes in bulk and has no concurrent readers.
     private const long MemtableBytes = 128 << 20;
 
     /// <exception cref="SnapshotRefusedException">The file may not be restored as it is.</exception>
@@ -27,10 +27,10 @@ internal sealed record Restore(string File, bool SkipHashCheck, bool AuthDisable
         return SnapshotLoad.Run(snapshot, store, BumpRevision, AuthDisabled, progress.Begin("loading", snapshot.SizeBytes), cancellationToken);
     }
 
-    /// <summary>How a store is opened that is being filled.</summary>
+    /// <summary>The options for a store that is being filled.</summary>
     public static RocksStoreOptions StoreOptions(DataDirectory directory) => new() { Directory = directory.Store, MemtableBytes = MemtableBytes };
 
-    /// <summary>Says on standard error what came of it.</summary>
+    /// <summary>Reports the result on standard error.</summary>
     public static void Tell(RestoredCounts restored, string directory)
     {
         var compacted = restored.CompactedRevision < 0 ? "never compacted" : $"compacted to {restored.CompactedRevision}";

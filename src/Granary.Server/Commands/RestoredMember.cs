@@ -4,8 +4,8 @@ using Granary.Server.Configuration;
 namespace Granary.Server.Commands;
 
 /// <summary>
-/// The flags of etcdutl's restore that say who the restored member is. A data directory of Granary holds nothing of it: the server is told
-/// at each start. So they are checked as etcdutl checks them, and named in the command that serves the directory.
+/// The flags of etcdutl's restore that identify the restored member. A Granary data directory stores none of this; the server receives it at each start. The
+/// flags are therefore validated as etcdutl does, and included in the suggested serve command.
 /// </summary>
 internal sealed class RestoredMember
 {
@@ -40,8 +40,8 @@ internal sealed class RestoredMember
         }
     }
 
-    /// <summary>Checks the flags; returns what of them the command that serves the directory is to be given.</summary>
-    /// <exception cref="SettingsException">They contradict each other, or name members that there can't be.</exception>
+    /// <summary>Validates the flags, and returns the arguments to add to the serve command.</summary>
+    /// <exception cref="SettingsException">The flags contradict each other, or name more than one member.</exception>
     public string Check(ParseResult parsed)
     {
         var name = parsed.GetValue(_name)!;

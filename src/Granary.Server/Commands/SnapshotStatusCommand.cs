@@ -6,7 +6,7 @@ using Spectre.Console;
 
 namespace Granary.Server.Commands;
 
-/// <summary><c>granary snapshot status</c>: the figures of etcdutl's command of that name.</summary>
+/// <summary><c>granary snapshot status</c>: prints the same statistics as etcdutl's command of that name.</summary>
 internal static class SnapshotStatusCommand
 {
     public static Command Create()

@@ -4,17 +4,17 @@ using Microsoft.Net.Http.Headers;
 namespace Granary.Server.Metrics;
 
 /// <summary>
-/// Takes away the empty braces that the exporter puts behind the name of what has no labels: etcd has none, and there are scripts that look for
+/// Removes the empty braces that the exporter writes after the name of a series without labels. etcd has none, and some scripts look for
 /// <c>NAME VALUE</c>.
 /// </summary>
-/// <param name="exporter">Gives out the metrics.</param>
+/// <param name="exporter">The exporter's scrape endpoint.</param>
 internal sealed class BareNames(RequestDelegate exporter)
 {
     private const string Gzip = "gzip";
 
     public async Task Serve(HttpContext context)
     {
-        // The exporter would pack the page, if asked to, before it can be looked at.
+        // Otherwise the exporter would compress the page before it can be edited.
         var isPacked = context.Request.GetTypedHeaders().AcceptEncoding.Any(static one => one.Value == Gzip && one.Quality is not 0);
         context.Request.Headers.Remove(HeaderNames.AcceptEncoding);
 
@@ -42,7 +42,7 @@ internal sealed class BareNames(RequestDelegate exporter)
         await packed.WriteAsync(bare, context.RequestAborted);
     }
 
-    /// <summary>Moves the lines together in place; returns how many bytes they are then.</summary>
+    /// <summary>Compacts the lines in place, and returns the new length.</summary>
     internal static int WithoutEmptyBraces(Span<byte> page)
     {
         var written = 0;

@@ -2,25 +2,23 @@ using System.Numerics;
 
 namespace Granary.Server.Metrics;
 
-/// <summary>
-/// Counts durations by their length: each power of two of microseconds has eight classes. Written by every call, read when somebody asks.
-/// </summary>
+/// <summary>A histogram of durations, with eight buckets for each power of two of microseconds. Updated by every call, and read on demand.</summary>
 internal sealed class DurationCounts
 {
     private const int StepBits = 3;
     private const int Steps = 1 << StepBits;
 
-    // The last one has all that take more than 16 minutes.
+    // The last bucket holds all durations above 16 minutes.
     public const int Classes = 28 * Steps;
 
     private readonly long[] _counts = new long[Classes];
 
     public void Add(TimeSpan duration) => Interlocked.Increment(ref _counts[ClassOf((ulong)Math.Max(0, duration.Ticks / TimeSpan.TicksPerMicrosecond))]);
 
-    /// <summary>How many there were of one class since the start.</summary>
+    /// <summary>The count of one bucket since start-up.</summary>
     public long Of(int index) => Interlocked.Read(ref _counts[index]);
 
-    /// <summary>The shortest duration of a class, in microseconds.</summary>
+    /// <summary>The lower bound of a bucket, in microseconds.</summary>
     public static double StartOf(int index) => index < Steps ? index : (double)(Steps + index % Steps) * (1L << (index / Steps - 1));
 
     private static int ClassOf(ulong microseconds)

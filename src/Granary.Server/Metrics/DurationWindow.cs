@@ -1,13 +1,15 @@
 namespace Granary.Server.Metrics;
 
-/// <summary>Percentiles of the durations that have come since it was asked last. For one caller at a time.</summary>
-/// <param name="counts">Where they are counted, all together.</param>
+/// <summary>Percentiles of the durations recorded since the previous call. Not thread-safe.</summary>
+/// <param name="counts">The histograms to combine.</param>
 internal sealed class DurationWindow(params DurationCounts[] counts)
 {
     private readonly long[] _before = new long[DurationCounts.Classes];
     private readonly long[] _new = new long[DurationCounts.Classes];
 
-    /// <summary>Durations, in milliseconds, that half and 99 of 100 do not pass, to about a tenth; NaN if there was none.</summary>
+    /// <summary>
+    /// The median and the 99th percentile in milliseconds, accurate to about 10%; NaN if no duration was recorded.
+    /// </summary>
     public (float Median, float Percentile99) Next()
     {
         long total = 0;

@@ -2,9 +2,7 @@ using Granary.Log.Commits;
 
 namespace Granary.Server.Metrics;
 
-/// <summary>
-/// Which instruments of ours are what etcd's dashboards and alerts ask for, under etcd's names. They are given out under both names.
-/// </summary>
+/// <summary>Maps Granary's instruments to the names that etcd's dashboards and alerts use. They are exported under both names.</summary>
 internal static class EtcdNames
 {
     private static readonly double[] DiskSeconds = [.. Doubling(0.001, 14)];
@@ -59,10 +57,10 @@ internal static class EtcdNames
         ["granary.leases.ttl.seconds"] = [new("etcd_debugging_lease_ttl_total", TtlSeconds)],
     };
 
-    /// <summary>The names of one instrument, etcd's and its own with the bounds that suit its unit.</summary>
+    /// <summary>The etcd names of an instrument, with their bucket bounds.</summary>
     public static IReadOnlyList<EtcdName> Of(string instrument) => ByInstrument.GetValueOrDefault(instrument) ?? [];
 
-    /// <summary>As many of an instrument's names as any has.</summary>
+    /// <summary>The largest number of etcd names that any instrument has.</summary>
     public static int MostNames { get; } = ByInstrument.Values.Max(names => names.Length);
 
     public static double[] BoundsOf(string? unit) => unit == "s" ? DurationSeconds : [.. Doubling(1, 13)];

@@ -3,12 +3,12 @@ using Granary.Storage.Stores;
 namespace Granary.Server.Metrics;
 
 /// <summary>
-/// The figures of the store for those who read one at a time, as a scrape does: asking the store is dear, and what is given out together
-/// is to be of one moment.
+/// Caches the store's statistics for a scrape, which reads them one at a time. Querying the store is expensive, and the values of one
+/// scrape should be consistent.
 /// </summary>
 internal sealed class LatestFigures(Func<StoreFigures> ask, TimeProvider time)
 {
-    // Longer than a scrape takes, shorter than it is until the next one.
+    // Longer than a scrape takes, and shorter than the scrape interval.
     private static readonly TimeSpan Lifetime = TimeSpan.FromMilliseconds(500);
 
     private readonly Lock _gate = new();

@@ -10,16 +10,16 @@ using OpenTelemetry.Metrics;
 
 namespace Granary.Server.Metrics;
 
-/// <summary>Gives out what Granary, Orleans, Kestrel and the runtime measure, in Prometheus' text form.</summary>
+/// <summary>Exports the metrics of Granary, Orleans, Kestrel and the runtime in the Prometheus text format.</summary>
 internal static class MetricsExtensions
 {
     public const string Path = "/metrics";
 
-    // What etcd measures in these is given out under its name only: Prometheus counts in seconds.
+    // Instruments with this unit are exported only under etcd's name, because the Prometheus convention is seconds.
     private const string Milliseconds = "ms";
 
-    // Room is made at once for as many combinations of labels as a metric may have. None of these has nearly so many; those of calls, by method
-    // and status, are left at the default of 2000.
+    // Memory for a metric's cardinality limit is allocated up front. None of these metrics comes close to its limit. The RPC metrics, by method and status,
+    // keep the default of 2000.
     private const int MostSeries = 100;
     private const int MostSeriesOfOthers = 500;
 
@@ -78,7 +78,7 @@ internal static class MetricsExtensions
         ShowZeros(app.ApplicationServices);
     }
 
-    /// <summary>Gives out from now on what is read off the server and its process.</summary>
+    /// <summary>Creates the instruments that observe the server and its process.</summary>
     public static void BeginInstruments(this IServiceProvider services)
     {
         services.GetRequiredService<ServerInstruments>();

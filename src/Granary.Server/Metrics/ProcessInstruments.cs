@@ -4,7 +4,7 @@ using Granary.Server.Hosting;
 
 namespace Granary.Server.Metrics;
 
-/// <summary>What the operating system says of this process, under the names that every Prometheus client library has for it.</summary>
+/// <summary>Operating system metrics of this process, under the standard names of the Prometheus client libraries.</summary>
 internal sealed class ProcessInstruments
 {
     public const string MeterName = "Granary.Process";

@@ -2,7 +2,9 @@ using Grpc.Core;
 
 namespace Granary.Server.Metrics;
 
-/// <summary>What is counted of one gRPC method. Written by every call, read when somebody asks: plain numbers, no instruments.</summary>
+/// <summary>
+/// The counters of one gRPC method. They are plain integers, not instruments: updated by every call, and read on demand.
+/// </summary>
 internal sealed class RpcMethodMetrics(string service, string method, string type, bool isStream)
 {
     private static readonly int Codes = Enum.GetValues<StatusCode>().Length;
@@ -25,7 +27,7 @@ internal sealed class RpcMethodMetrics(string service, string method, string typ
 
     public long Started => Interlocked.Read(ref _started);
 
-    /// <summary>Calls of clients, and those that grains and services of this process make, which are no rpcs.</summary>
+    /// <summary>The calls of clients, plus the in-process calls of grains and services, which are not RPCs.</summary>
     public long Calls => Started + Interlocked.Read(ref _inCluster);
 
     public long MessagesReceived => isStream ? Interlocked.Read(ref _received) : Started;
@@ -34,7 +36,7 @@ internal sealed class RpcMethodMetrics(string service, string method, string typ
 
     public long Handled(StatusCode code) => Interlocked.Read(ref _handled[(int)code]);
 
-    /// <summary>Has the durations of its calls counted from now on, if they are not yet.</summary>
+    /// <summary>Starts recording the durations of its calls, unless that has already started.</summary>
     public DurationCounts Measure() => _durations ??= new DurationCounts();
 
     public void CountDuration(TimeSpan duration) => _durations?.Add(duration);

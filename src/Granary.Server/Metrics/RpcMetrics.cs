@@ -17,7 +17,7 @@ internal sealed class RpcMetrics
     // Clients may send whatever they like as their version.
     private const int MaxClientVersions = 32;
 
-    // How etcd calls those of its streams that it counts the failures of.
+    // etcd's names for the streams whose failures it counts.
     private static readonly (string Path, string Name)[] StreamApis =
         [("/etcdserverpb.Watch/Watch", "watch"), ("/etcdserverpb.Lease/LeaseKeepAlive", "lease-keepalive")];
 

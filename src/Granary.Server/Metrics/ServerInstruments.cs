@@ -12,7 +12,7 @@ using Granary.Storage.Replicas;
 
 namespace Granary.Server.Metrics;
 
-/// <summary>What can be read off a server at any moment: its store, its state, under etcd's names where etcd has one.</summary>
+/// <summary>The observable metrics of a server's store and state, under etcd's names where etcd has one.</summary>
 internal sealed class ServerInstruments
 {
     public const string MeterName = "Granary.Server";
@@ -122,7 +122,7 @@ internal sealed class ServerInstruments
 
     private void Counter(string name, string description, Func<long> value) => _meter.CreateObservableCounter(name, value, description: description);
 
-    /// <summary>Always 1: what it says is in its label.</summary>
+    /// <summary>Creates an info metric: its value is always 1, and its label carries the information.</summary>
     private void One(string name, string label, Func<string> value) => _meter.CreateObservableGauge(
         name, () => new Measurement<long>(1, new KeyValuePair<string, object?>(label, value())), description: "Always 1; the label carries the value.");
 }

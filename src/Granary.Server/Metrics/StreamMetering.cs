@@ -4,7 +4,7 @@ using Grpc.Core;
 
 namespace Granary.Server.Metrics;
 
-/// <summary>Counts the messages of a stream as they come and go, and tells of those that are none.</summary>
+/// <summary>Counts the messages of a stream in both directions, and reports unparsable ones.</summary>
 internal static class StreamMetering
 {
     public static IAsyncStreamReader<T> Metered<T>(this IAsyncStreamReader<T> requests, ServerCallContext context) =>
@@ -34,7 +34,7 @@ internal static class StreamMetering
             }
             catch (Exception exception) when (exception is InvalidDataException or InvalidProtocolBufferException)
             {
-                // Told here, where it is known that the client's bytes are at fault, not some of ours.
+                // Reported here, where it is known that the invalid bytes came from the client and not from the server.
                 throw CallErrors.NoMessage();
             }
         }

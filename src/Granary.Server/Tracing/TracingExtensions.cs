@@ -7,7 +7,10 @@ using OpenTelemetry.Trace;
 
 namespace Granary.Server.Tracing;
 
-/// <summary>Sends the spans of sampled requests by OTLP: rpc, grain call, evaluate, commit, apply. Without it nothing listens and nothing is made.</summary>
+/// <summary>
+/// Exports the spans of sampled requests over OTLP: RPC, grain call, evaluate, commit, apply. With tracing disabled, there is no listener and no span is
+/// created.
+/// </summary>
 internal static class TracingExtensions
 {
     public static void AddGranaryTracing(this IServiceCollection services, TracingOptions? options)
