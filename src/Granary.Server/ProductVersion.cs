@@ -5,7 +5,7 @@ namespace Granary.Server;
 /// <summary>Which version this is, and which etcd it stands in for.</summary>
 internal static class ProductVersion
 {
-    /// <summary>The etcd version that clients are told; they parse it to learn what they may use.</summary>
+    /// <summary>The etcd version that is reported to clients, which parse it to detect features.</summary>
     public const string Etcd = "3.6.14";
 
     /// <summary>The version that all members can work at, numbers only.</summary>

@@ -9,6 +9,8 @@ internal enum Engine
     /// <summary>In memory only: gone with the process.</summary>
     Memory,
 
-    /// <summary>The log in PostgreSQL, where several processes find it, one of which leads; the replica in files of the data directory.</summary>
+    /// <summary>
+    /// The log is in PostgreSQL, shared by the members of a cluster, one of which is the leader. The replica is in the data directory.
+    /// </summary>
     Postgres,
 }

@@ -1,17 +1,17 @@
 namespace Granary.Server.Configuration;
 
-/// <summary>One flag of etcd that sets nothing here. It is ignored, unless it asks for a system that Granary is not.</summary>
+/// <summary>An etcd flag that has no effect here. It is ignored, unless it requests behavior that Granary does not provide.</summary>
 /// <param name="Name">Without dashes in front.</param>
-/// <param name="Objection">Says what is wrong with a value and what to do, or null for one without effect; none is wrong if this is null.</param>
+/// <param name="Objection">Returns what is wrong with a value and how to fix it, or null for a harmless value. If null, every value is accepted.</param>
 /// <param name="IsSwitch">Whether it may stand alone, for true.</param>
 /// <param name="IsInFilesOnly">Whether only configuration files have it.</param>
-/// <param name="ObjectionAlone">What is wrong with a value, in the same way, unless there are other members that share the log.</param>
+/// <param name="ObjectionAlone">The same kind of check, applied only if the server does not share its log with other members.</param>
 internal sealed record EtcdFlag(
     string Name, Func<string, string?>? Objection = null, bool IsSwitch = false, bool IsInFilesOnly = false, Func<string, string?>? ObjectionAlone = null)
 {
     public string EnvironmentVariable => Flag.VariableOf("ETCD_", Name);
 
-    /// <exception cref="SettingsException">The value asks for what would change what clients are promised.</exception>
+    /// <exception cref="SettingsException">Ignoring the value would change the guarantees for clients.</exception>
     public void Check(string value, string source, bool hasMembers)
     {
         try

@@ -1,8 +1,8 @@
 namespace Granary.Server.Configuration;
 
 /// <summary>
-/// All flags of etcd 3.4 to 3.7 that set nothing here. What is without effect on what clients are promised is ignored, so that etcd's unit files and
-/// manifests work; what asks for a system that Granary is not is refused, since nobody would notice until it matters.
+/// All flags of etcd 3.4 to 3.7 that have no effect here. Those that do not affect the guarantees for clients are ignored, so that etcd's unit files and
+/// manifests work. Those that request unsupported behavior are rejected, because its absence would go unnoticed until it matters.
 /// </summary>
 internal static class EtcdFlags
 {
@@ -17,20 +17,20 @@ internal static class EtcdFlags
 
     private static readonly string[] Ignored =
     [
-        // Where and how it is stored, and when that is tidied up.
+        // Storage layout and maintenance.
         "wal-dir", "snapshot-count", "max-snapshots", "max-wals", "backend-batch-interval", "backend-batch-limit", "backend-bbolt-freelist-type",
         "experimental-backend-bbolt-freelist-type", "bootstrap-defrag-threshold-megabytes", "experimental-bootstrap-defrag-threshold-megabytes",
 
-        // How members elect, talk to and check each other.
+        // Elections, peer communication and consistency checks.
         "raft-read-timeout", "raft-write-timeout", "initial-cluster-token",
         "compact-hash-check-time", "experimental-compact-hash-check-time",
         "downgrade-check-time", "experimental-downgrade-check-time", "snapshot-catchup-entries", "experimental-snapshot-catchup-entries",
 
-        // Connections. etcd's gateway calls the server by them, Granary's is in the server.
+        // Connections. etcd's gateway uses the client certificate to call the server; Granary's gateway is in-process.
         "client-cert-file", "client-key-file",
         "grpc-keepalive-min-time",
 
-        // What belongs to discovery or to proxies, where those are asked for elsewhere or not at all.
+        // Details of discovery and proxies, which other flags would have to enable.
         "discovery-fallback", "discovery-dial-timeout", "discovery-request-timeout", "discovery-keepalive-time", "discovery-keepalive-timeout",
         "proxy-failure-wait", "proxy-refresh-interval", "proxy-dial-timeout", "proxy-write-timeout", "proxy-read-timeout",
         "v2-deprecation",
@@ -50,10 +50,10 @@ internal static class EtcdFlags
         "discovery-insecure-transport", "discovery-insecure-skip-tls-verify",
         "socket-reuse-port", "socket-reuse-address", "memory-mlock", "experimental-memory-mlock", "enable-pprof", "debug", "enable-log-rotation",
 
-        // The log is flushed whatever is asked.
+        // The log is always flushed.
         "unsafe-no-fsync",
 
-        // Nothing stops while space is given back, and no reader holds up a writer.
+        // Reclaiming space blocks nothing, and readers never block writers.
         "experimental-stop-grpc-service-on-defrag", "experimental-txn-mode-write-with-shared-buffer",
         "force", "snapshot", "v", "vv",
     ];
@@ -89,10 +89,10 @@ internal static class EtcdFlags
 
     private static EtcdFlag Switch(string name, string objection) => new(name, value => FlagValues.Bool(value) ? objection : null, IsSwitch: true);
 
-    // Whatever they name, they are there for.
+    // Any value of these flags requests the feature.
     private static IEnumerable<EtcdFlag> Named(IEnumerable<string> names, string objection) => names.Select(name => new EtcdFlag(name, _ => objection));
 
-    // A file may spell out what is not wanted.
+    // A file may explicitly set these to false.
     private static EtcdFlag Section(string name, string objection) =>
         new(name, value => FlagValues.IsFalse(value) ? null : objection, IsInFilesOnly: true);
 
@@ -105,8 +105,8 @@ internal static class EtcdFlags
               "List only this member, or remove it";
     }
 
-    /// <summary>What is switched on and off by a list of etcd's features.</summary>
-    /// <exception cref="FormatException">One of them asks for another system, or is none.</exception>
+    /// <summary>Applies a list of etcd feature gates.</summary>
+    /// <exception cref="FormatException">A feature is unsupported or unknown.</exception>
     public static ServerOptions WithFeatures(ServerOptions options, string value)
     {
         foreach (var gate in FlagValues.List(value).Select(static gate => gate.Split('=', 2)))

@@ -239,7 +239,7 @@ internal static class Flags
 
     private static TracingOptions DefaultTracing => new("localhost:4317", "granary", "", 0);
 
-    // Takes every setting of tracing, in whatever order they come; only the switch turns it on, see Settings.
+    // Accepts the tracing settings in any order. Only the switch enables tracing; see Settings.
     private static ServerOptions Traced(ServerOptions options, Func<TracingOptions, TracingOptions> change) =>
         options with { Tracing = change(options.Tracing ?? DefaultTracing) };
 
@@ -247,7 +247,7 @@ internal static class Flags
     private static Flag[] Renamed(string name, string valueName, string help, Func<ServerOptions, string, ServerOptions> apply) =>
         [new(name, valueName, help, apply), new("experimental-" + name, valueName, $"Older name of --{name}.", apply)];
 
-    // As etcd does: 0 or less is the default, what is too short is the shortest.
+    // As in etcd, 0 or less selects the default, and a value below the minimum is raised to it.
     private static TimeSpan ProgressInterval(string text)
     {
         var interval = Interval(text);
@@ -296,8 +296,8 @@ internal static class Flags
     private static int BcryptCost(string text) =>
         FlagValues.Long(text) is >= Passwords.LeastCost and <= Passwords.MostCost and var cost ? (int)cost : Passwords.DefaultCost;
 
-    /// <summary>What mode and retention mean together.</summary>
-    /// <exception cref="FormatException">The retention is none.</exception>
+    /// <summary>Interprets the retention according to the mode.</summary>
+    /// <exception cref="FormatException">The retention is invalid.</exception>
     public static AutoCompactionOptions AutoCompaction(AutoCompactionMode mode, string retention) => mode == AutoCompactionMode.Revision
         ? new AutoCompactionOptions { RetentionRevisions = FlagValues.UnsignedLong(retention) }
         : new AutoCompactionOptions

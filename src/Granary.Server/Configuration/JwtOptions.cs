@@ -1,10 +1,10 @@
 namespace Granary.Server.Configuration;
 
-/// <summary>How JSON web tokens are made and recognized, as <c>--auth-token=jwt,…</c> says.</summary>
+/// <summary>How JSON web tokens are signed and verified, as set by <c>--auth-token=jwt,…</c>.</summary>
 /// <param name="SignMethod">RS256 and the like, by its name in RFC 7518.</param>
-/// <param name="PublicKeyFile">PEM file of the key by which tokens are recognized, or of its certificate.</param>
-/// <param name="PrivateKeyFile">File of the key by which they are signed, PEM, or for HS the secret as it is; null where others sign them.</param>
-/// <param name="TimeToLive">How long a token is good.</param>
+/// <param name="PublicKeyFile">The PEM file of the verification key, or of its certificate.</param>
+/// <param name="PrivateKeyFile">The file of the signing key: PEM, or the raw secret for the HS methods. Null if tokens are signed elsewhere.</param>
+/// <param name="TimeToLive">How long a token is valid.</param>
 internal sealed record JwtOptions(string SignMethod, string? PublicKeyFile, string? PrivateKeyFile, TimeSpan TimeToLive)
 {
     private const string Kind = "jwt";

@@ -13,7 +13,7 @@ internal sealed record ListenUrl(string Text, IPEndPoint? EndPoint, string? Sock
 {
     public static readonly ListenUrl Default = Parse("http://localhost:2379");
 
-    /// <exception cref="FormatException">It is no URL to listen at.</exception>
+    /// <exception cref="FormatException">The text is not a valid listen URL.</exception>
     public static ListenUrl Parse(string text)
     {
         foreach (var scheme in (string[])["unix://", "unixs://"])

@@ -20,7 +20,7 @@ internal sealed record ServerOptions
     /// <summary>Where the log is with <see cref="Engine.Postgres"/>.</summary>
     public PostgresOptions Postgres { get; init; } = new() { ConnectionString = "" };
 
-    /// <summary>How long a write waits for a log that others may keep it from; null where the log is this process's alone.</summary>
+    /// <summary>The timeout for a write to a shared log; null if this process has its own log.</summary>
     public TimeSpan? WriteTimeout => Engine == Engine.Postgres ? Postgres.ProofTimeout : null;
 
     public IReadOnlyList<ListenUrl> ListenClientUrls { get; init; } = [ListenUrl.Default];
@@ -35,7 +35,7 @@ internal sealed record ServerOptions
 
     public bool EnableGrpcGateway { get; init; } = true;
 
-    /// <summary>Whether what is measured can be asked for where clients are served.</summary>
+    /// <summary>Whether /metrics is served on the client URLs.</summary>
     public bool EnableMetrics { get; init; } = true;
 
     public bool EnableDebugVars { get; init; } = true;
@@ -43,10 +43,10 @@ internal sealed record ServerOptions
     /// <summary>Whether browsers get the console.</summary>
     public bool EnableConsole { get; init; } = true;
 
-    /// <summary>Whether the console leaves out what writes. It binds nobody else.</summary>
+    /// <summary>Whether the console hides its editing controls. This does not restrict the API.</summary>
     public bool ConsoleReadOnly { get; init; }
 
-    /// <summary>Whether the console has Orleans' dashboard beside it.</summary>
+    /// <summary>Whether the Orleans dashboard is served with the console.</summary>
     public bool EnableGrainDashboard { get; init; }
 
     public bool EnableGrpcReflection { get; init; } = true;
@@ -54,33 +54,33 @@ internal sealed record ServerOptions
     /// <summary>Whether the time of each call is measured by method.</summary>
     public bool ExtensiveMetrics { get; init; }
 
-    /// <summary>How long a connection may say nothing at its beginning, and a request take for its headers.</summary>
+    /// <summary>The timeout for the first bytes of a connection, and for the headers of a request.</summary>
     public TimeSpan RequestHeadersTimeout { get; init; } = TimeSpan.FromSeconds(30);
 
     /// <summary>How long a connection without a call stays open.</summary>
     public TimeSpan IdleConnectionTimeout { get; init; } = TimeSpan.FromMinutes(30);
 
-    /// <summary>After how long without a word a client is asked whether it is there yet; zero for never. By gRPC only.</summary>
+    /// <summary>The idle time after which the server pings a gRPC client; zero disables pings.</summary>
     public TimeSpan PingInterval { get; init; } = TimeSpan.FromHours(2);
 
-    /// <summary>How long it may take to answer.</summary>
+    /// <summary>The timeout for the response to a ping.</summary>
     public TimeSpan PingTimeout { get; init; } = TimeSpan.FromSeconds(20);
 
-    /// <summary>Whose pages may call: origins, or * for all; null for the server's own only.</summary>
+    /// <summary>The origins that may call from a browser, or * for all; null for only the server's own.</summary>
     public IReadOnlyList<string>? CorsOrigins { get; init; }
 
-    /// <summary>By which host names HTTP without TLS is answered, or * for any.</summary>
+    /// <summary>The host names that are accepted on HTTP without TLS, or * for any.</summary>
     public IReadOnlyList<string> HostWhitelist { get; init; } = ["*"];
 
     public IReadOnlyList<string> AdvertiseClientUrls { get; init; } = ["http://localhost:2379"];
 
-    /// <summary>Where the silo listens for those of other members; nobody does where the log is this process's alone.</summary>
+    /// <summary>Where the silo listens for other members; unused if this process has its own log.</summary>
     public IReadOnlyList<ListenUrl> ListenPeerUrls { get; init; } = [ListenUrl.Parse("http://localhost:2380")];
 
-    /// <summary>By which URLs other members reach this one, if it is said.</summary>
+    /// <summary>The explicitly configured URLs at which other members reach this one, or null.</summary>
     public IReadOnlyList<string>? InitialAdvertisePeerUrls { get; init; }
 
-    /// <summary>By which URLs other members reach this one: where it listens, if nothing else is said and others can get there.</summary>
+    /// <summary>The URLs at which other members reach this one. The default is the listen URLs that have a specific address.</summary>
     public IReadOnlyList<string> AdvertisedPeerUrls => InitialAdvertisePeerUrls
         ?? [.. ListenPeerUrls.Where(static url => url.EndPoint is { } endpoint && !endpoint.Address.Equals(IPAddress.Any) && !endpoint.Address.Equals(IPAddress.IPv6Any)).Select(static url => url.Text)];
 
@@ -89,10 +89,12 @@ internal sealed record ServerOptions
 
     public int MaxTxnOps { get; init; } = 128;
 
-    /// <summary>Calls of one connection at a time. etcd has no bound unless one is set, and so no defence against a client that begins calls without end.</summary>
+    /// <summary>
+    /// The maximum number of concurrent calls per connection. By default etcd has no limit, and so no defense against a client that starts calls endlessly.
+    /// </summary>
     public uint MaxConcurrentStreams { get; init; } = 10_000;
 
-    /// <summary>Connections of clients at a time: by default as many as there can be open files for, beside those that the server needs.</summary>
+    /// <summary>The maximum number of client connections. The default is the open file limit minus the server's own needs.</summary>
     public int MaxConnections { get; init; } = ProcessLimits.FilesForConnections;
 
     /// <summary>Bytes that the database may take; negative is without bound.</summary>
@@ -107,7 +109,7 @@ internal sealed record ServerOptions
     /// <summary>As it was given: what it means depends on the mode, which may come later.</summary>
     public string AutoCompactionRetention { get; init; } = "0";
 
-    /// <summary>What is compacted without being asked for: the two above, read together.</summary>
+    /// <summary>The automatic compaction settings, derived from the mode and the retention.</summary>
     public AutoCompactionOptions AutoCompaction { get; init; } = new();
 
     /// <summary>How often the replicas of several silos are compared; zero for never.</summary>
@@ -119,31 +121,31 @@ internal sealed record ServerOptions
     /// <summary>How many members may be learners at once.</summary>
     public int MaxLearners { get; init; } = 1;
 
-    /// <summary>How often a watcher that wants to be told of progress is told, when it has had no events.</summary>
+    /// <summary>The interval of progress notifications to idle watchers that request them.</summary>
     public TimeSpan WatchProgressNotifyInterval { get; init; } = TimeSpan.FromMinutes(10);
 
     /// <summary>Bytes of events that wait for a client to read them, per watch stream; what is beyond is read again from history.</summary>
     public int WatchStreamBufferBytes { get; init; } = 1 << 20;
 
-    /// <summary>Bytes of memory that large answers may take before a further one waits: 1 GiB, or a quarter of the machine's memory if that is less.</summary>
+    /// <summary>The memory budget for large responses, beyond which further ones wait: 1 GiB, or a quarter of the machine's memory if that is less.</summary>
     public long AnswerMemoryBytes { get; init; } = Math.Min(1L << 30, GC.GetGCMemoryInfo().TotalAvailableMemoryBytes / 4);
 
-    /// <summary>Bytes of memory that the store may take of its own, in files' blocks and in what waits to be written to files.</summary>
+    /// <summary>The memory for the store's caches and write buffers, in bytes.</summary>
     public long StoreMemoryBytes { get; init; } = RocksStoreOptions.DefaultMemoryBytes;
 
-    /// <summary>Keys at which the keyspace of a cluster that is founded now parts into ranges.</summary>
+    /// <summary>The keys at which the keyspace of a new cluster is split into ranges.</summary>
     public IReadOnlyList<string> InitialRangeSplits { get; init; } = [];
 
     /// <summary>How JSON web tokens are made; null for simple ones.</summary>
     public JwtOptions? Jwt { get; init; }
 
-    /// <summary>How long a simple token is good for without being used.</summary>
+    /// <summary>The idle time after which a simple token expires.</summary>
     public TimeSpan AuthTokenTtl { get; init; } = TimeSpan.FromMinutes(5);
 
     /// <summary>What a new hash of a password costs: the time doubles with each step.</summary>
     public int BcryptCost { get; init; } = Passwords.DefaultCost;
 
-    /// <summary>Where writes, logins and refused calls are noted: a file, or stderr; null for nowhere.</summary>
+    /// <summary>Where writes, logins and denied calls are recorded: a file or stderr; null disables the audit log.</summary>
     public string? AuditLog { get; init; }
 
     public TlsOptions Tls { get; init; } = new();

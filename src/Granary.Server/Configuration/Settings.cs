@@ -5,8 +5,8 @@ using Granary.Log.Engines.Postgres.ConnectionStrings;
 namespace Granary.Server.Configuration;
 
 /// <summary>
-/// Makes the options out of flags and environment, or out of a configuration file, which then is the only source.
-/// Setting one thing by flag and by environment is an error: nobody could tell which one holds.
+/// Builds the options from flags and environment variables, or from a configuration file, which is then the only source. Setting one option by both a flag and
+/// a variable is an error, because it would be unclear which one applies.
 /// </summary>
 internal static class Settings
 {
@@ -22,14 +22,14 @@ internal static class Settings
     /// <param name="flags">Flags as given, by name.</param>
     /// <param name="configFile">The file, if one was named by flag.</param>
     /// <param name="environment">The environment's variables.</param>
-    /// <param name="warn">Told what was not understood but does no harm.</param>
+    /// <param name="warn">Receives warnings about settings that are ignored.</param>
     /// <exception cref="SettingsException">A setting cannot be used.</exception>
     public static ServerOptions Read(
         IReadOnlyDictionary<string, string> flags, string? configFile, IDictionary environment, Action<string> warn)
     {
         configFile ??= NamedIn(environment, ConfigFileVariable);
 
-        // Who is refused has one line to read.
+        // Defer the warnings, so that an invalid setting produces only its one error line.
         var warnings = new List<string>();
         var values = configFile is null ? FromFlagsAndEnvironment(flags, environment, warnings.Add) : FromFile(configFile, flags, warnings.Add);
         var options = Apply(values, environment, warnings.Add);
@@ -37,7 +37,7 @@ internal static class Settings
         return options;
     }
 
-    /// <summary>The form of the log, as far as that can be told while nothing else is read yet.</summary>
+    /// <summary>Determines the log format, as far as possible before the other settings are read.</summary>
     /// <param name="flag">What the flag says, if it is given.</param>
     /// <param name="configFile">The file, if one was named by flag.</param>
     /// <param name="environment">The environment's variables.</param>
@@ -53,7 +53,7 @@ internal static class Settings
         }
         catch (SettingsException)
         {
-            // Nobody knows what it would have said.
+            // The file is unreadable, so its log format is unknown.
         }
 
         try
@@ -222,7 +222,7 @@ internal static class Settings
         }
         else
         {
-            // Those who set etcd up give them to a single member too.
+            // etcd deployments also pass these to a single member.
             settings.Where(static setting => setting.Flag.Name.StartsWith("peer-", StringComparison.Ordinal) && !FlagValues.IsFalse(setting.Value)).ToList()
                 .ForEach(peers => warn($"{peers.Source} is for TLS between members, and is ignored without --engine=postgres"));
         }
@@ -241,7 +241,7 @@ internal static class Settings
         return traces is not null && FlagValues.Bool(traces.Value) ? options : options with { Tracing = null };
     }
 
-    // etcd waits five seconds and two elections for what it cannot know sooner, and asks for as many signs of life in the time of one.
+    // As in etcd, requests time out after five seconds plus two election timeouts, and an election timeout must span five heartbeats.
     private static ServerOptions WithPostgres(ServerOptions options, IDictionary environment)
     {
         var postgres = options.Postgres;
@@ -362,8 +362,8 @@ internal static class Settings
         }
     }
 
-    /// <param name="Flag">What is set.</param>
-    /// <param name="Value">To what.</param>
-    /// <param name="Source">Where it was said, for messages.</param>
+    /// <param name="Flag">The flag.</param>
+    /// <param name="Value">Its value.</param>
+    /// <param name="Source">Where it was set, for messages.</param>
     private sealed record Setting(Flag Flag, string Value, string Source);
 }

@@ -4,5 +4,5 @@ namespace Granary.Server.Configuration;
 /// <param name="Address">Host and port of an OTLP receiver that speaks gRPC.</param>
 /// <param name="ServiceName">Name of this service in traces.</param>
 /// <param name="ServiceInstanceId">Tells several of them apart; empty for none.</param>
-/// <param name="SamplesPerMillion">Of a million requests that come without a trace of their own, so many get one.</param>
+/// <param name="SamplesPerMillion">The number of samples per million requests that have no trace context.</param>
 internal sealed record TracingOptions(string Address, string ServiceName, string ServiceInstanceId, int SamplesPerMillion);

@@ -5,15 +5,15 @@ using Granary.Server.Identity;
 namespace Granary.Server.GrainDashboard;
 
 /// <summary>
-/// Who may open the dashboard without a token at hand, as a browser does that goes to a page. A session stands for a token and is good for nothing but the
-/// dashboard. It ends with its token, when its user signs out, and with the process.
+/// Sessions that let a browser open the dashboard, because it cannot send a token when it navigates. A session stands for a token, and is valid only for
+/// the dashboard. It ends with its token, when its user signs out, or when the process exits.
 /// </summary>
 internal sealed class DashboardSessions(Callers callers)
 {
-    // Only who has the role root begins any. With more all are forgotten; the console begins them anew.
+    // Only users with the root role create sessions. At the limit all are dropped, and the console creates them again.
     private const int Most = 1000;
 
-    // So that a session tells nothing of its token, and one token has but one.
+    // The HMAC key: a session reveals nothing about its token, and each token has exactly one session.
     private readonly byte[] _key = RandomNumberGenerator.GetBytes(32);
     private readonly ConcurrentDictionary<string, string> _tokens = new(StringComparer.Ordinal);
 
@@ -31,6 +31,6 @@ internal sealed class DashboardSessions(Callers callers)
 
     public void End(string session) => _tokens.TryRemove(session, out _);
 
-    /// <summary>Whether it stands for somebody who has the role root by now. Where authentication is off nobody needs one.</summary>
+    /// <summary>Whether the session's user currently has the root role. No session is needed if authentication is disabled.</summary>
     public bool IsOpen(string? session) => callers.IsAdmin(session is not null && _tokens.TryGetValue(session, out var token) ? token : null);
 }

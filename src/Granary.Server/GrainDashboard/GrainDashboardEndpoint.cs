@@ -7,8 +7,8 @@ using Orleans.Dashboard;
 namespace Granary.Server.GrainDashboard;
 
 /// <summary>
-/// Serves Orleans' dashboard below the console's path, where authentication is on to who has the role root. A browser goes to its pages without the
-/// console's token: so the console has that exchanged for a cookie, which holds a session of the dashboard.
+/// Serves the Orleans dashboard under the console's path. With authentication enabled, it requires the root role. A browser navigates without the console's
+/// token, so the console exchanges the token for a cookie that holds a dashboard session.
 /// </summary>
 internal sealed class GrainDashboardEndpoint(Callers callers, RefusedRequests refused, DashboardSessions sessions, IServiceProvider services)
 {
@@ -27,12 +27,12 @@ internal sealed class GrainDashboardEndpoint(Callers callers, RefusedRequests re
         "<!doctype html><html lang=\"en\"><meta charset=\"utf-8\"><title>Granary</title><h1>Sign-in required</h1>"
         + "<p>Sign in to <a href=\"../#/cluster\">the console</a> as a user with the root role, and open the dashboard there.</p></html>\n";
 
-    // Its files are read and compressed when somebody wants them.
+    // Its files are read and compressed on first use.
     private readonly Lazy<RequestDelegate> _pages = new(() => Pages(services));
 
     public static bool Owns(string path) => path == Root || path.StartsWith(Root + "/", StringComparison.Ordinal);
 
-    /// <summary>Whether a path is more than the page itself, to which others may link: what the page asks for may wake grains.</summary>
+    /// <summary>Whether a path is below the page itself. Other sites may link to the page, but its requests may activate grains.</summary>
     public static bool IsAsked(string path) => Owns(path) && path.Length > Root.Length + 1;
 
     public async Task Serve(HttpContext context)
@@ -72,7 +72,7 @@ internal sealed class GrainDashboardEndpoint(Callers callers, RefusedRequests re
             }
             catch (EtcdException exception)
             {
-                // Somebody else may have had the browser before.
+                // End any session that a previous user left in this browser.
                 End();
                 await refused.Answer(context, exception);
                 return;
@@ -103,7 +103,7 @@ internal sealed class GrainDashboardEndpoint(Callers callers, RefusedRequests re
         }
     }
 
-    // Without TLS a browser does not say whose page asks, and then a page of others must not pass for none: it can leave its own address out, and not give this one.
+    // Without TLS a browser does not send Sec-Fetch-Site, so require our own Referer: a foreign page can omit its Referer, but cannot forge this one.
     private static bool IsOfOwnPage(HttpRequest request) =>
         request.Headers.ContainsKey("Sec-Fetch-Site") || (Uri.TryCreate(request.Headers.Referer, UriKind.Absolute, out var page) && page.Authority == request.Host.Value);
 

@@ -6,17 +6,17 @@ using Orleans.Dashboard;
 
 namespace Granary.Server.GrainDashboard;
 
-/// <summary>Puts what Orleans' dashboard shows on the silo: a filter of grain calls, and grains that gather the figures.</summary>
+/// <summary>Adds the Orleans dashboard's data sources to the silo: a grain call filter, and the grains that collect statistics.</summary>
 internal static class GrainDashboardSilo
 {
     /// <param name="silo">The silo.</param>
-    /// <param name="isAlone">Whether it has no others beside it.</param>
+    /// <param name="isAlone">Whether it is the only silo.</param>
     public static void AddGrainDashboard(this ISiloBuilder silo, bool isAlone)
     {
         // A stream of the log would go on after its user has signed out.
         silo.AddDashboard(static dashboard => dashboard.HideTrace = true);
 
-        // Orleans tells silos only once to begin to count: one that joins later, or is told after one that does not answer, would never begin.
+        // Orleans enables profiling only once. A silo that joins later, or is notified after one that does not respond, would never start.
         silo.Configure<GrainProfilerOptions>(profiler => profiler.TraceAlways = !isAlone);
 
         // At its start it calls a grain that may have been on a silo that has died: the ports of clients are not to wait until that is known.
@@ -33,8 +33,8 @@ internal static class GrainDashboardSilo
     }
 
     /// <summary>
-    /// Leaves out the grains of the dashboard where it is off: silos of the cluster that have it would find them here, where nothing is that they need. A
-    /// program with grains of its own may have added it by itself.
+    /// Removes the dashboard's grains if it is disabled. Otherwise other silos could place them here, where their services are missing. An embedding
+    /// application may have added the dashboard itself.
     /// </summary>
     [UnconditionalSuppressMessage("Trimming", "IL2026", Justification = "Classes are only taken out.")]
     public static void LeaveOutGrainsOfNoDashboard(this ISiloBuilder silo) =>

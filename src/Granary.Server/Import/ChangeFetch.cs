@@ -6,8 +6,8 @@ using Grpc.Core;
 namespace Granary.Server.Import;
 
 /// <summary>
-/// Fetches every change of a server from one revision to another, by watch. When the connection breaks it goes on with the event behind the
-/// last one that came, be that in the middle of a revision.
+/// Fetches a server's changes between two revisions with a watch. After a lost connection it resumes after the last event received, even in the middle of a
+/// revision.
 /// </summary>
 /// <param name="source">The server.</param>
 /// <param name="spool">Takes the changes.</param>
@@ -23,7 +23,7 @@ internal sealed class ChangeFetch(EtcdEndpoint source, ChangeSpool spool, long f
     private readonly List<(long Revision, TaskCompletionSource Reached)> _waiting = [];
     private HashSet<long> _leases = [];
 
-    // The last event that came: its revision, its place in it, and whether more of the revision are to come.
+    // The last event received: its revision, its sub-revision, and whether more events of that revision will follow.
     private long _revision = first - 1;
     private int _sub;
     private bool _isPartial;
@@ -32,8 +32,8 @@ internal sealed class ChangeFetch(EtcdEndpoint source, ChangeSpool spool, long f
     private long _reached = first - 1;
 
     /// <summary>Fetches until it has the last revision, or is canceled.</summary>
-    /// <param name="progress">Told of the revisions that came since it was told last.</param>
-    /// <param name="cancellationToken">Ends it.</param>
+    /// <param name="progress">Called with the number of revisions received since the previous call.</param>
+    /// <param name="cancellationToken">A token that stops the fetch.</param>
     /// <exception cref="SourceCompactedException">The source no longer has what comes next.</exception>
     public async Task Run(Action<long> progress, CancellationToken cancellationToken)
     {
@@ -43,7 +43,7 @@ internal sealed class ChangeFetch(EtcdEndpoint source, ChangeSpool spool, long f
         }
         catch (Exception exception) when (exception is OperationCanceledException or RpcException && cancellationToken.IsCancellationRequested)
         {
-            // Enough came.
+            // Cancellation means that enough has been fetched.
         }
     }
 
@@ -64,7 +64,7 @@ internal sealed class ChangeFetch(EtcdEndpoint source, ChangeSpool spool, long f
         await reached.Task.WaitAsync(cancellationToken);
     }
 
-    /// <summary>The leases that changes named since this was asked last.</summary>
+    /// <summary>The leases that changes have referred to since the previous call.</summary>
     public HashSet<long> TakeLeases()
     {
         lock (_gate)
@@ -150,14 +150,14 @@ internal sealed class ChangeFetch(EtcdEndpoint source, ChangeSpool spool, long f
                 }
             }
 
-            // A response without events tells of progress. Servers before etcd 3.5.8 tell it too early, so nothing but the beginning rests on it.
+            // A response without events is a progress notification. etcd before 3.5.8 sends it too early, so it is trusted only for the first revision.
             var reached = response.Events.Count > 0 ? _revision - (_isPartial ? 1 : 0) : response.Created ? 0 : Math.Min(first, response.Header.Revision);
             _reached = Math.Max(_reached, reached);
             _waiting.RemoveAll(one => one.Revision <= _reached && one.Reached.TrySetResult());
         }
     }
 
-    // Of the first revision there may be no event any more: then nothing else says that it was reached.
+    // The first revision may have no event left, in which case only a progress notification shows that it was reached.
     private async Task AskForProgress(IClientStreamWriter<WatchRequest> requests, CancellationToken cancellationToken)
     {
         using var timer = new PeriodicTimer(AskInterval);
@@ -179,7 +179,7 @@ internal sealed class ChangeFetch(EtcdEndpoint source, ChangeSpool spool, long f
         }
         catch (Exception exception) when (exception is OperationCanceledException or RpcException or InvalidOperationException)
         {
-            // The watch has ended, and says why.
+            // The watch has ended, and reports the reason itself.
         }
     }
 }

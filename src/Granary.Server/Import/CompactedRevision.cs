@@ -5,7 +5,9 @@ using Grpc.Core;
 
 namespace Granary.Server.Import;
 
-/// <summary>Finds out to which revision a server is compacted: no call is made for that, but a watch that asks for too much is told.</summary>
+/// <summary>
+/// Finds a server's compacted revision. No call returns it directly, but a watch from an older revision is canceled with it.
+/// </summary>
 internal static class CompactedRevision
 {
     private static readonly ByteString AnyKey = ByteString.CopyFrom(0);

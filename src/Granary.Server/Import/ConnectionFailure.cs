@@ -5,7 +5,7 @@ using Grpc.Core;
 
 namespace Granary.Server.Import;
 
-/// <summary>Says why a call to a server came to nothing, and what to do about it.</summary>
+/// <summary>Explains why a call to a server failed, and what to do about it.</summary>
 internal static class ConnectionFailure
 {
     private const string Unanswered =
@@ -31,7 +31,7 @@ internal static class ConnectionFailure
             }
         }
 
-        // The call did not begin, and the network is well.
+        // The call did not start, although the network works.
         return exception.Status.DebugException is HttpRequestException ? Unanswered : $"the server returned {exception.StatusCode}: {exception.Status.Detail}";
     }
 }

@@ -8,15 +8,15 @@ using Grpc.Core;
 namespace Granary.Server.Import;
 
 /// <summary>
-/// Makes a data directory of a running server. Keys and changes are copied by calls that go on where a connection broke, but an etcd that has
-/// to tell a long history that way holds up its writers: so then a snapshot is tried first. Where there are users it has to be a snapshot,
-/// since nothing else tells their passwords.
+/// Creates a data directory from a running server. Keys and changes are copied with calls that can resume after a lost connection. But etcd
+/// blocks its writers while it sends a long history that way, so a snapshot is then tried first. If there are users, a snapshot is required,
+/// because nothing else contains their password hashes.
 /// </summary>
 internal sealed class DirectoryImport(EtcdEndpoint from, NewDataDirectory made, bool asSnapshot, bool authDisabled, TimeProvider time)
 {
     private const int Attempts = 5;
 
-    // Revisions that an etcd tells in a few seconds.
+    // About as many revisions as etcd sends in a few seconds.
     private const long LongHistory = 50_000;
 
     /// <exception cref="RpcException">The server refuses, or cannot be reached.</exception>

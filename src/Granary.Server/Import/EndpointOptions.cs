@@ -6,6 +6,6 @@ namespace Granary.Server.Import;
 /// <param name="AuthorityFile">PEM file of the certificates to trust instead of the system's.</param>
 /// <param name="CertificateFile">PEM file of the client's certificate.</param>
 /// <param name="KeyFile">PEM file of its key.</param>
-/// <param name="Prefix">Of the names of the command's options for this server, for those who are to give others.</param>
+/// <param name="Prefix">The prefix of this server's command-line options, for error messages.</param>
 internal sealed record EndpointOptions(
     string Endpoint, string? User = null, string? AuthorityFile = null, string? CertificateFile = null, string? KeyFile = null, string Prefix = "");

@@ -100,13 +100,13 @@ internal sealed class EtcdEndpoint : IDisposable
         }
     }
 
-    /// <summary>Whether the same call may well succeed a little later, by a new token if need be.</summary>
+    /// <summary>Whether the error is transient: a retry may succeed, possibly with a new token.</summary>
     public static bool IsPassing(RpcException exception) =>
         exception.StatusCode is StatusCode.Unavailable or StatusCode.DeadlineExceeded or StatusCode.Cancelled or StatusCode.Internal
         || exception.Status.Detail.EndsWith("invalid auth token", StringComparison.Ordinal)
         || exception.Status.Detail.EndsWith("revision of auth store is old", StringComparison.Ordinal);
 
-    /// <summary>Gets a new token, where there is a user: a server that was started anew does not know those that it gave before.</summary>
+    /// <summary>Gets a new token, if there is a user. A restarted server does not know the tokens that it issued before.</summary>
     public Task LogInAgain(CancellationToken cancellationToken) => _login?.Renew(cancellationToken) ?? Task.CompletedTask;
 
     public void Dispose()

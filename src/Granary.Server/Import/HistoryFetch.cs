@@ -3,8 +3,8 @@ using Granary.Storage.Snapshots;
 namespace Granary.Server.Import;
 
 /// <summary>
-/// Fetches every change of a server from a revision on, what is past in several parts at once. An etcd reads all of what is past for each
-/// thousand revisions that a watch is given, but once for all watches.
+/// Fetches a server's changes from a revision on, with several concurrent watches for the history. etcd rereads the remaining history for
+/// every thousand revisions that it sends to a watch, but only once for all watches.
 /// </summary>
 internal sealed class HistoryFetch
 {
@@ -34,8 +34,8 @@ internal sealed class HistoryFetch
     }
 
     /// <summary>Fetches until it is canceled.</summary>
-    /// <param name="progress">Told of the revisions that came since it was told last.</param>
-    /// <param name="cancellationToken">Ends it.</param>
+    /// <param name="progress">Called with the number of revisions received since the previous call.</param>
+    /// <param name="cancellationToken">A token that stops the fetch.</param>
     /// <exception cref="SourceCompactedException">The source no longer has what comes next.</exception>
     public async Task Run(Action<long> progress, CancellationToken cancellationToken)
     {
@@ -76,6 +76,6 @@ internal sealed class HistoryFetch
         await _live.WaitFor(revision, cancellationToken);
     }
 
-    /// <summary>The leases that changes named since this was asked last.</summary>
+    /// <summary>The leases that changes have referred to since the previous call.</summary>
     public HashSet<long> TakeLeases() => _live.TakeLeases();
 }

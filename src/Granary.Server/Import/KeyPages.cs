@@ -5,7 +5,7 @@ using Granary.Protos;
 
 namespace Granary.Server.Import;
 
-/// <summary>Reads all pairs of a server in key order, a page at a time: some MiB, however large or small the values are.</summary>
+/// <summary>Reads all key-values of a server in key order, in pages of a few MiB regardless of the size of the values.</summary>
 internal sealed class KeyPages(EtcdEndpoint server)
 {
     private const int PageBytes = 2 << 20;
@@ -19,7 +19,7 @@ internal sealed class KeyPages(EtcdEndpoint server)
 
     private int _limit = FirstPagePairs;
 
-    // The largest value of late: what is large is often near what is large.
+    // The largest recent value: large values tend to be close together.
     private int _largest;
 
     private long _pairs;
@@ -38,7 +38,7 @@ internal sealed class KeyPages(EtcdEndpoint server)
         return (answer.Header.Revision, answer.Count);
     }
 
-    /// <summary>All pairs of a revision.</summary>
+    /// <summary>All key-values at a revision.</summary>
     public static async IAsyncEnumerable<KeyValue> Read(EtcdEndpoint server, long revision, [EnumeratorCancellation] CancellationToken cancellationToken)
     {
         for (var pages = new KeyPages(server); !pages.IsAtEnd;)
@@ -50,7 +50,7 @@ internal sealed class KeyPages(EtcdEndpoint server)
         }
     }
 
-    /// <summary>The next page, as of a revision. When this fails it can be asked for again, and is a smaller one then.</summary>
+    /// <summary>Reads the next page at a revision. A failed call can be retried, and then requests a smaller page.</summary>
     public async Task<IReadOnlyList<KeyValue>> Next(long revision, CancellationToken cancellationToken)
     {
         var limit = _limit;
@@ -67,7 +67,7 @@ internal sealed class KeyPages(EtcdEndpoint server)
         return page.Kvs;
     }
 
-    /// <summary>Expects pairs as large as those of the page, or as all so far, and dares only twice as many at a time.</summary>
+    /// <summary>Sizes the next page from the key-values of this page and of all pages so far. The count at most doubles.</summary>
     private void Plan(RangeResponse page)
     {
         var bytes = page.CalculateSize();

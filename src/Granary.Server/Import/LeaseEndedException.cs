@@ -1,4 +1,6 @@
 namespace Granary.Server.Import;
 
-/// <summary>A lease of the source has ended in the target too early, and its keys with it: only a comparison finds out which.</summary>
+/// <summary>
+/// A lease of the source has expired too early in the target, and its keys were deleted. Only a comparison can find them.
+/// </summary>
 internal sealed class LeaseEndedException : Exception;

@@ -9,8 +9,8 @@ using Grpc.Core;
 namespace Granary.Server.Import;
 
 /// <summary>
-/// Makes a running server have the keys of another and keep up with it. It first compares both, at one revision of the source, and writes
-/// what differs: so a run that was interrupted goes on where it was. Then it follows by watch, a txn per revision or several.
+/// Mirrors the keys of one running server to another. It first compares both, at one revision of the source, and writes the differences, so an interrupted run
+/// resumes where it stopped. It then follows the source with a watch, with one txn for one or more revisions.
 /// </summary>
 internal sealed class LiveImport(EtcdEndpoint source, EtcdEndpoint target, bool delete, TimeProvider time)
 {
@@ -29,7 +29,7 @@ internal sealed class LiveImport(EtcdEndpoint source, EtcdEndpoint target, bool 
     // Whether the source no longer has what comes next.
     private bool _isCompacted;
 
-    /// <summary>Returns when copied, or, when following, when interrupted: then all that was told of is in the target.</summary>
+    /// <summary>Returns after the copy or, when following, when interrupted. The target then has everything up to the reported revision.</summary>
     public async Task<int> Run(bool follow, CancellationToken cancellationToken)
     {
         _reached = await Copy(cancellationToken);
@@ -53,7 +53,7 @@ internal sealed class LiveImport(EtcdEndpoint source, EtcdEndpoint target, bool 
                     await BeginAnew(cancellationToken);
                 }
 
-                // The target may have lost leases meanwhile, and their keys: comparing finds out. What was deleted in between the watch tells.
+                // The target may have lost leases and their keys meanwhile, which the comparison finds. The watch delivers the deletions in between.
                 _writer.Reset();
                 var copied = await CopyUntilDone(cancellationToken);
                 if (_isCompacted)
@@ -95,7 +95,7 @@ internal sealed class LiveImport(EtcdEndpoint source, EtcdEndpoint target, bool 
         await target.LogInAgain(cancellationToken);
     }
 
-    /// <summary>As <see cref="CopyKeys"/>; leases of the target live on meanwhile, for which it may take longer than they last.</summary>
+    /// <summary>Like <see cref="CopyKeys"/>, but keeps the target's leases alive, because the copy may take longer than their TTL.</summary>
     private async Task<long> Copy(CancellationToken cancellationToken)
     {
         while (true)
@@ -177,7 +177,7 @@ internal sealed class LiveImport(EtcdEndpoint source, EtcdEndpoint target, bool 
     {
         await using var wanted = KeyPages.Read(source, sourceRevision, cancellationToken).GetAsyncEnumerator(cancellationToken);
 
-        // As it is by then: nobody else writes these keys, and it may be compacted meanwhile.
+        // Read the target's latest revision: no other client writes these keys, and a fixed revision could be compacted meanwhile.
         await using var there = KeyPages.Read(target, revision: 0, cancellationToken).GetAsyncEnumerator(cancellationToken);
         var wantedLeft = await wanted.MoveNextAsync();
         var thereLeft = await there.MoveNextAsync();
@@ -245,11 +245,11 @@ internal sealed class LiveImport(EtcdEndpoint source, EtcdEndpoint target, bool 
         catch (Exception exception) when (
             exception is OperationCanceledException or RpcException && ends.IsCancellationRequested && !cancellationToken.IsCancellationRequested)
         {
-            // A lease of the target has ended too early.
+            // A lease has expired too early in the target.
         }
         catch (LeaseEndedException)
         {
-            // So it has here.
+            // The same, detected by a write.
         }
         finally
         {
@@ -322,12 +322,12 @@ internal sealed class LiveImport(EtcdEndpoint source, EtcdEndpoint target, bool 
             }
             catch (Exception exception) when (exception is OperationCanceledException or RpcException)
             {
-                // Either it has ended, or a server does not answer: the next time it may.
+                // Either this task was canceled, or a server did not respond and is retried on the next tick.
             }
         }
     }
 
-    /// <summary>Keeps the leases of the target that the source has, and ends the others; false when one is gone too early.</summary>
+    /// <summary>Renews the target's leases that the source still has, and revokes the others; false if one has expired too early.</summary>
     private async Task<bool> KeepAll(CancellationToken cancellationToken)
     {
         var wanted = _writer.Leases.ToArray();
@@ -361,7 +361,7 @@ internal sealed class LiveImport(EtcdEndpoint source, EtcdEndpoint target, bool 
         }
     }
 
-    /// <summary>Ends a lease of the target that the source has no longer.</summary>
+    /// <summary>Revokes a lease in the target that the source no longer has.</summary>
     private async Task End(long lease, CancellationToken cancellationToken)
     {
         _writer.Forget(lease);
@@ -371,7 +371,7 @@ internal sealed class LiveImport(EtcdEndpoint source, EtcdEndpoint target, bool 
         }
         catch (RpcException exception) when (exception.StatusCode == StatusCode.NotFound)
         {
-            // It has ended by itself.
+            // It has already expired.
         }
     }
 }

@@ -3,7 +3,7 @@ using Grpc.Core;
 
 namespace Granary.Server.Import;
 
-/// <summary>A user who stays logged in: tokens end after some minutes, and a copy may take hours or wait as long for news.</summary>
+/// <summary>Keeps a user logged in. Tokens expire after minutes, and a copy may run or wait for changes for hours.</summary>
 internal sealed class Login : IDisposable
 {
     private static readonly TimeSpan Interval = TimeSpan.FromSeconds(30);

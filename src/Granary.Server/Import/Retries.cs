@@ -3,8 +3,8 @@ using Grpc.Core;
 namespace Granary.Server.Import;
 
 /// <summary>
-/// Calls a server again when the connection to it breaks, as long as it was reached within the last minute: a network that is away for longer,
-/// or was never there, is told to whoever waits.
+/// Retries a call after a lost connection, as long as the server was reached within the last minute. A longer outage, or a server that was never
+/// reached, is reported to the caller.
 /// </summary>
 internal sealed class Retries(string address, TimeProvider time)
 {
@@ -13,7 +13,7 @@ internal sealed class Retries(string address, TimeProvider time)
 
     private readonly Lock _gate = new();
 
-    // When something came last, and when a break was told of last.
+    // When data last arrived, and when a lost connection was last reported.
     private long? _reached;
     private long? _told;
 
@@ -26,7 +26,7 @@ internal sealed class Retries(string address, TimeProvider time)
         }
     }
 
-    /// <summary>Runs a call, again and again, until it succeeds.</summary>
+    /// <summary>Runs a call, and retries it after transient errors.</summary>
     /// <exception cref="RpcException">The server refuses, or cannot be reached for too long.</exception>
     public async Task<T> Run<T>(Func<Task<T>> call, CancellationToken cancellationToken)
     {
@@ -54,7 +54,7 @@ internal sealed class Retries(string address, TimeProvider time)
         }
     }
 
-    // Several calls break with one connection: that is told once.
+    // One lost connection fails several calls; report it once.
     private void Tell(RpcException exception)
     {
         lock (_gate)

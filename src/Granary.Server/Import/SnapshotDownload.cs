@@ -7,8 +7,8 @@ using Grpc.Core;
 namespace Granary.Server.Import;
 
 /// <summary>
-/// Fetches a snapshot from a running server into a file, hash at its end, as etcdctl does. A snapshot is one state, which the server forgets
-/// when the connection breaks: so it is never continued, but begun anew.
+/// Downloads a snapshot with its trailing hash from a running server, as etcdctl does. The server releases the snapshot's state when the connection is lost, so
+/// a download cannot resume and starts from scratch.
 /// </summary>
 internal sealed class SnapshotDownload(EtcdEndpoint from, string file, TimeProvider time)
 {
@@ -18,7 +18,7 @@ internal sealed class SnapshotDownload(EtcdEndpoint from, string file, TimeProvi
 
     private long _fetched;
 
-    /// <summary>Fetches it, again and again if need be.</summary>
+    /// <summary>Downloads the snapshot, with retries.</summary>
     /// <exception cref="RpcException">The server refuses, or cannot be reached.</exception>
     /// <exception cref="SnapshotRefusedException">What it sent is no whole snapshot.</exception>
     public async Task Run(IWorkProgress progress, CancellationToken cancellationToken)
@@ -38,7 +38,7 @@ internal sealed class SnapshotDownload(EtcdEndpoint from, string file, TimeProvi
         }
     }
 
-    /// <summary>Fetches it unless the connection breaks meanwhile: false then, for there is another way.</summary>
+    /// <summary>Tries the download once; false if the connection is lost, so that the caller can use another method.</summary>
     /// <exception cref="RpcException">The server refuses, or cannot be reached.</exception>
     /// <exception cref="SnapshotRefusedException">What it sent is no whole snapshot.</exception>
     public async Task<bool> TryOnce(IWorkProgress progress, CancellationToken cancellationToken)

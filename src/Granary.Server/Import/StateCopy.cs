@@ -7,8 +7,8 @@ using Grpc.Core;
 namespace Granary.Server.Import;
 
 /// <summary>
-/// Copies the state of a running server with its history by calls that can be made again where the connection broke, unlike a snapshot:
-/// all pairs at the compacted revision by key, while a watch tells every change since; then leases and alarms.
+/// Copies a running server's state and history with calls that, unlike a snapshot, can resume after a lost connection. It reads all key-values at the compacted
+/// revision while a watch delivers every later change, then the leases and alarms.
 /// </summary>
 internal sealed class StateCopy
 {
@@ -66,7 +66,7 @@ internal sealed class StateCopy
         _load.BeginPairs(ByteString.Empty, compacted);
         if (compacted < 0)
         {
-            // Every change there ever was is told.
+            // The source was never compacted, so the watch delivers every change.
             return;
         }
 
@@ -96,8 +96,8 @@ internal sealed class StateCopy
     }
 
     /// <summary>
-    /// Waits for all changes by now; returns the revision they reach to, and the time to live of each lease there was at that revision. A
-    /// lease that has gone is no loss if its keys went before that revision.
+    /// Waits for all changes so far, and returns their last revision and the TTL of each lease that existed at that revision. A lease that has disappeared does
+    /// not matter if its keys were deleted before that revision.
     /// </summary>
     private async Task<(long Revision, Dictionary<long, long> Leases)> FetchLeases(HistoryFetch history, CancellationToken cancellationToken)
     {
@@ -110,7 +110,7 @@ internal sealed class StateCopy
             var (revision, _) = await Try(() => KeyPages.Look(_source, cancellationToken), cancellationToken);
             await history.WaitFor(revision, cancellationToken);
 
-            // Whoever named a lease since and has lost it again did so later than the revision.
+            // A lease that a change referred to may have disappeared after this revision. If so, retry at a later one.
             if (await leases.Ask(history.TakeLeases(), cancellationToken))
             {
                 return (revision, leases.Found);

@@ -7,8 +7,8 @@ using Grpc.Core;
 namespace Granary.Server.Import;
 
 /// <summary>
-/// Writes what the source has into the target: changes gather into txns that no server refuses for their size, and leases are granted
-/// under their own ids before a key needs them.
+/// Writes the source's data to the target. Changes are batched into txns within any server's size limits, and leases are granted with their original
+/// IDs before a key needs them.
 /// </summary>
 internal sealed class TargetWriter(EtcdEndpoint source, EtcdEndpoint target)
 {
@@ -24,7 +24,7 @@ internal sealed class TargetWriter(EtcdEndpoint source, EtcdEndpoint target)
     /// <summary>Leases that the target has of the source.</summary>
     public IEnumerable<long> Leases => _leases.Keys;
 
-    /// <summary>Whether the target did not have a lease until now: then it lacks all of its keys, whatever it had when it was looked at.</summary>
+    /// <summary>Whether this import granted the lease. If so, the target lacks all of its keys, whatever an earlier read showed.</summary>
     public bool HasGranted(long lease) => _leases.GetValueOrDefault(lease);
 
     public void Forget(long lease) => _leases.TryRemove(lease, out _);
@@ -32,7 +32,7 @@ internal sealed class TargetWriter(EtcdEndpoint source, EtcdEndpoint target)
     /// <summary>Whether this would have to go into another txn than what has gathered so far.</summary>
     public bool MustFlushBefore(int ops, int bytes) => _txn.Success.Count > 0 && (_txn.Success.Count + ops > MaxOps || _bytes + bytes > MaxBytes);
 
-    /// <summary>Whether a change of the key has gathered; a txn takes a key but once.</summary>
+    /// <summary>Whether the pending txn already changes the key; a txn may change a key only once.</summary>
     public bool Holds(ByteString key) => _keys.Contains(key);
 
     public async Task Put(KeyValue pair, CancellationToken cancellationToken)
@@ -109,7 +109,7 @@ internal sealed class TargetWriter(EtcdEndpoint source, EtcdEndpoint target)
         return true;
     }
 
-    /// <summary>Puts whose leases the source has no longer are made without; false when there is none.</summary>
+    /// <summary>Removes from the pending puts the leases that the source no longer has; false if there are none.</summary>
     private async Task<bool> LeaveOutEnded(CancellationToken cancellationToken)
     {
         var isAny = false;

@@ -3,7 +3,7 @@ using Grpc.Core;
 
 namespace Granary.Server.InCluster;
 
-/// <summary>Gives the answers of a stream to whoever reads the channel; while that is full, the service waits.</summary>
+/// <summary>Writes the responses of a stream to a channel. The service waits while the channel is full.</summary>
 internal sealed class ChannelAnswers<T, TAnswer>(ChannelWriter<TAnswer> channel, Func<T, TAnswer> answer) : IServerStreamWriter<T>
 {
     public WriteOptions? WriteOptions { get; set; }

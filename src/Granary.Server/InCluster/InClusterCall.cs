@@ -3,7 +3,7 @@ using Grpc.Core;
 
 namespace Granary.Server.InCluster;
 
-/// <summary>A call of a service by a grain or a service of this process. Whose it is need not be proved, and nothing of it goes over a wire.</summary>
+/// <summary>A service call from a grain or service in this process. It needs no authentication and uses no network.</summary>
 internal sealed class InClusterCall(string method, Caller caller, DateTime deadline, CancellationToken cancellationToken) : ServerCallContext, IDisposable
 {
     private static readonly AuthContext NoConnection = new(null, []);
@@ -37,7 +37,7 @@ internal sealed class InClusterCall(string method, Caller caller, DateTime deadl
 
     protected override AuthContext AuthContextCore => NoConnection;
 
-    /// <summary>Has something disposed when the caller has its answer, or is gone.</summary>
+    /// <summary>Disposes of an object when the caller has received its response or has canceled.</summary>
     public void HoldUntilEnd(IDisposable held) => (_held ??= []).Add(held);
 
     public void Dispose() => _held?.ForEach(static held => held.Dispose());
@@ -45,6 +45,6 @@ internal sealed class InClusterCall(string method, Caller caller, DateTime deadl
     protected override ContextPropagationToken CreatePropagationTokenCore(ContextPropagationOptions? options) =>
         throw new NotSupportedException("In-cluster calls do not support context propagation; pass the cancellation token instead.");
 
-    // The caller learns what became of the call from its answer.
+    // The caller learns the outcome from the response, so headers are not needed.
     protected override Task WriteResponseHeadersAsyncCore(Metadata responseHeaders) => Task.CompletedTask;
 }

@@ -18,7 +18,7 @@ internal sealed class InClusterCalls : ICalls
     private const string WatchMethod = "/etcdserverpb.Watch/Watch";
     private const string SnapshotMethod = "/etcdserverpb.Maintenance/Snapshot";
 
-    // What a reader has not taken yet: then its service waits.
+    // The number of unread responses at which the service waits.
     private const int Waiting = 16;
 
     private static readonly TimeSpan FirstRest = TimeSpan.FromMilliseconds(10);
@@ -50,11 +50,11 @@ internal sealed class InClusterCalls : ICalls
         var deadline = _time.GetUtcNow().UtcDateTime + timeout;
         if (method.Kind == CallKind.Write)
         {
-            // The store keeps what it is given, the caller's arrays are the caller's.
+            // Copy the request: the store retains what it is given, and the caller still owns its arrays.
             request = Copy(request);
         }
 
-        // Not for the server, nor for others: what the caller's request has with it, stays with it.
+        // The caller's request context must not flow to the server or to other grains.
         RequestContext.Clear();
         var rest = FirstRest;
         var mayBeDone = false;
@@ -78,7 +78,7 @@ internal sealed class InClusterCalls : ICalls
                     continue;
                 }
 
-                // A service may be told of the end a moment before the deadline.
+                // A service may see the cancellation slightly before the deadline.
                 var told = ends.IsCancellationRequested && exception.StatusCode == StatusCode.Cancelled
                     ? new RpcException(new Status(StatusCode.DeadlineExceeded, CallErrors.DeadlineExceeded))
                     : exception;
@@ -93,7 +93,7 @@ internal sealed class InClusterCalls : ICalls
     public IAsyncEnumerable<WatchPart> Watch(WatchCreateRequest request, CancellationToken cancellationToken) => Stream<WatchResponse, WatchPart>(
         WatchMethod, (answers, call) => _methods.Watch(Copy(request), answers, call), WatchPart.Of, cancellationToken);
 
-    // Of a blob the service uses the memory again.
+    // Copy each response, because the service reuses a blob's buffer.
     public IAsyncEnumerable<SnapshotResponse> Snapshot(SnapshotRequest request, CancellationToken cancellationToken) => Stream<SnapshotResponse, SnapshotResponse>(
         SnapshotMethod, (answers, call) => _methods.Snapshot(request, answers, call), Copy, cancellationToken);
 
@@ -145,7 +145,7 @@ internal sealed class InClusterCalls : ICalls
         }
     }
 
-    // When the service is done the call is, also if nobody reads what is left of its answers.
+    // The call ends when the service returns, even if its remaining responses are never read.
     private static async Task Serve<T>(Func<Task> serve, InClusterCall call, ChannelWriter<T> answers)
     {
         try

@@ -12,7 +12,7 @@ using Grpc.Core.Interceptors;
 
 namespace Granary.Server.InCluster;
 
-/// <summary>The methods of this process's services by those that the client calls. What stands before the services is here as well: learners, the audit log.</summary>
+/// <summary>Maps the client's methods to this process's services. It also applies what precedes the services: the learner check and the audit log.</summary>
 internal sealed class InClusterMethods : IDisposable
 {
     private readonly Dictionary<string, Delegate> _unary = [];
@@ -80,10 +80,10 @@ internal sealed class InClusterMethods : IDisposable
         Add(UnaryMethods.RoleRevokePermission, auth.RoleRevokePermission);
     }
 
-    /// <summary>The names of those with one request and one answer.</summary>
+    /// <summary>The names of the unary methods.</summary>
     public IEnumerable<string> Names => _unary.Keys;
 
-    /// <summary>Whether nothing will be answered any more, because the server stops.</summary>
+    /// <summary>Whether the server is stopping, and serves no more calls.</summary>
     public bool AreEnding => _lasting.AreEnding;
 
     /// <exception cref="RpcException">The service's error.</exception>
@@ -95,7 +95,7 @@ internal sealed class InClusterMethods : IDisposable
         return ((Func<TRequest, ServerCallContext, Task<TResponse>>)_unary[method.Name])(request, call);
     }
 
-    /// <summary>Has the console's charts know of a call that has ended.</summary>
+    /// <summary>Records a finished call for the console's charts.</summary>
     public void Count(string path, TimeSpan duration) => _metrics.Find(path)?.CountInCluster(duration);
 
     public Task Watch(WatchCreateRequest request, IServerStreamWriter<WatchResponse> responses, InClusterCall call)
@@ -111,7 +111,7 @@ internal sealed class InClusterMethods : IDisposable
         return _audit is null ? _maintenance.Snapshot(request, responses, call) : _audit.ServerStreamingServerHandler(request, responses, call, _maintenance.Snapshot);
     }
 
-    // The services are disposed after this. Whoever still has the client is told as by any that is disposed of, and does not go on asking.
+    // The services are disposed of after this. A remaining client then fails like any disposed client, and does not retry.
     public void Dispose() => _isClosed = true;
 
     /// <exception cref="ObjectDisposedException">The server is gone.</exception>

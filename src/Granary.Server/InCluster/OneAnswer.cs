@@ -2,7 +2,7 @@ using Grpc.Core;
 
 namespace Granary.Server.InCluster;
 
-/// <summary>Keeps what a stream that gives one answer has given.</summary>
+/// <summary>Captures the response of a stream that has only one.</summary>
 internal sealed class OneAnswer<T> : IServerStreamWriter<T>
     where T : class
 {

@@ -2,7 +2,7 @@ using Grpc.Core;
 
 namespace Granary.Server.InCluster;
 
-/// <summary>The stream of a client that says one thing.</summary>
+/// <summary>A request stream with a single message.</summary>
 internal sealed class OneRequest<T>(T request) : IAsyncStreamReader<T>
 {
     private bool _isRead;

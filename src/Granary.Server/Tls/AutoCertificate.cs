@@ -6,19 +6,16 @@ using Granary.Storage;
 
 namespace Granary.Server.Tls;
 
-/// <summary>
-/// A certificate that the server signs itself, kept in the data directory for the next start. It hides what is said on the network;
-/// who the server is, it tells nobody.
-/// </summary>
+/// <summary>A self-signed certificate, kept in the data directory for the next start. It encrypts the traffic, but does not authenticate the server.</summary>
 internal static class AutoCertificate
 {
     private const string ServerAuthentication = "1.3.6.1.5.5.7.3.1";
     private const string ClientAuthentication = "1.3.6.1.5.5.7.3.2";
 
-    /// <summary>The options with the files of the certificate, which is made unless there is one that is still good.</summary>
+    /// <summary>Returns the options with the certificate's files. A certificate is generated unless an unexpired one exists.</summary>
     /// <param name="options">Without a certificate.</param>
     /// <param name="directory">Where the files are, or will be.</param>
-    /// <param name="urls">Where it is listened at: the names that the certificate is for.</param>
+    /// <param name="urls">The listen URLs, whose addresses the certificate names.</param>
     /// <exception cref="SettingsException">The files cannot be written.</exception>
     public static TlsOptions Use(TlsOptions options, string directory, IEnumerable<ListenUrl> urls)
     {

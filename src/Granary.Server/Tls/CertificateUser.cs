@@ -1,4 +1,4 @@
 namespace Granary.Server.Tls;
 
-/// <summary>Tells a request the common name of the certificate with which its connection was made; only where that is to be its user.</summary>
+/// <summary>A connection feature with the common name of the client certificate; set only if that name identifies the user.</summary>
 internal sealed record CertificateUser(string? Name);

@@ -3,7 +3,7 @@ namespace Granary.Server.Tls;
 /// <summary>Tells whether files have changed.</summary>
 internal static class FileStamps
 {
-    /// <summary>A text that is another one when one of the files is. What is behind links counts: Kubernetes exchanges a link to a whole directory.</summary>
+    /// <summary>Returns a string that changes when one of the files does. Links are resolved, because Kubernetes swaps a link to a whole directory.</summary>
     public static string Of(params IEnumerable<string?> paths) => string.Join('|', paths.OfType<string>().Select(static path =>
     {
         try

@@ -6,12 +6,12 @@ using Granary.Server.Configuration;
 namespace Granary.Server.Tls;
 
 /// <summary>
-/// Secures connections with the certificates that are in their files at the time of each handshake: a new file is read when somebody
-/// connects, connections that are open go on. A new file that cannot be used is told of once, and the old ones stay.
+/// Secures connections with the current content of the certificate files. A changed file is reloaded when a client connects, and open connections continue.
+/// An unusable file is logged once, and the previous certificates stay in use.
 /// </summary>
 internal sealed partial class ServerTls
 {
-    // Looking at the files of each handshake costs more than a handshake should wait for.
+    // Checking the files on every handshake would be too expensive.
     private static readonly TimeSpan LookInterval = TimeSpan.FromMilliseconds(500);
 
     private static readonly TlsCipherSuite[] SuitesOfTls13 =

@@ -17,8 +17,8 @@ using Grpc.Core;
 namespace Granary.Server.WebConsole;
 
 /// <summary>
-/// Tells the console's tree what is right below a prefix: keys, and folders of keys that go on behind a separator. What is in a folder is passed over,
-/// and nothing is counted: an answer of the gateway always says how many keys there are, which takes its time when nobody has counted them yet.
+/// Lists the direct children of a prefix for the console's tree: keys, and folders of keys that continue after a separator. It skips the content of folders and
+/// counts nothing. A gateway response always includes the key count, which is slow if it is not cached.
 /// </summary>
 internal sealed class ChildrenEndpoint(GrainRouter router, Leading leading, Callers callers, RefusedRequests refused, ServerOptions options)
 {
@@ -29,13 +29,13 @@ internal sealed class ChildrenEndpoint(GrainRouter router, Leading leading, Call
 
     private const int MostEntries = 1000;
 
-    // Of a page: it ends behind the key with which it has more.
+    // A page ends after the key that exceeds this size.
     private const int MostBytes = 1 << 20;
 
     /// <summary>
-    /// Takes a range as the gateway does, of which key, range_end, limit and revision count, and by query the bytes that the prefix has
-    /// (<c>depth</c>) and the separator in base64. Answers with the revision; the entries in base64, each a key, or a folder with the separator at its end; and
-    /// where the next ones begin, if there are more. Errors are those of the gateway.
+    /// Accepts a range request as the gateway does, of which key, range_end, limit and revision are used. The query gives the prefix length in bytes
+    /// (<c>depth</c>) and the separator in base64. The response has the revision; the entries in base64, each a key or a folder that ends with the separator;
+    /// and the start of the next page, if any. Errors are those of the gateway.
     /// </summary>
     public async Task Serve(HttpContext context)
     {
@@ -77,7 +77,7 @@ internal sealed class ChildrenEndpoint(GrainRouter router, Leading leading, Call
         var entries = new List<ByteString>();
         var from = request.Key;
 
-        // Where there are folders one key says all; where there are keys, many are read at once.
+        // One key is enough to identify a folder, whereas plain keys are read in growing batches.
         var ahead = 1;
         var bytes = 0;
         while (from is not null && entries.Count < wanted)
@@ -92,7 +92,7 @@ internal sealed class ChildrenEndpoint(GrainRouter router, Leading leading, Call
                 {
                     entries.Add(folder);
 
-                    // Behind one key there is nothing that was asked for.
+                    // A single-key request has nothing after that key.
                     from = request.RangeEnd.IsEmpty ? null : Behind(folder);
                     ahead = 1;
                     break;

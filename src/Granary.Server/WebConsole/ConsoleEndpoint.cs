@@ -7,8 +7,8 @@ using Microsoft.Net.Http.Headers;
 namespace Granary.Server.WebConsole;
 
 /// <summary>
-/// Serves the console for browsers below /console: files, a few settings, the folders of its tree and the figures of the last hour. Whatever else it
-/// shows and does goes by the gateway, with the rights of whoever has signed in there.
+/// Serves the web console under /console: its files, a few settings, the folders of its tree and the statistics of the last hour. Everything else goes through
+/// the gateway, with the permissions of the signed-in user.
 /// </summary>
 internal sealed class ConsoleEndpoint
 {
@@ -19,7 +19,7 @@ internal sealed class ConsoleEndpoint
     private const string Index = "index.html";
     private const string HtmlType = "text/html; charset=utf-8";
 
-    // Scripts and styles are files of this server, and so is whatever the page calls: what a value holds never runs.
+    // Scripts, styles and requests are restricted to this server, so a stored value is never executed.
     private const string Policy =
         "default-src 'none'; script-src 'self'; style-src 'self'; connect-src 'self'; img-src 'self' data:; "
         + "frame-ancestors 'none'; base-uri 'none'; form-action 'none'";
@@ -70,7 +70,7 @@ internal sealed class ConsoleEndpoint
         headers["Referrer-Policy"] = "no-referrer";
         headers["Cross-Origin-Opener-Policy"] = "same-origin";
         headers["Cross-Origin-Resource-Policy"] = "same-origin";
-        // It has no answers for other pages, whoever may call the gateway.
+        // Other origins may not read these responses, even if they may call the gateway.
         headers.Remove(HeaderNames.AccessControlAllowOrigin);
         if (_dashboard is not null && GrainDashboardEndpoint.Owns(context.Request.Path.Value!))
         {
@@ -98,7 +98,7 @@ internal sealed class ConsoleEndpoint
 
         if (path.Length == 0)
         {
-            // Relative, so that whatever stands between keeps its own prefix.
+            // Relative, so that a proxy's path prefix is kept.
             context.Response.StatusCode = StatusCodes.Status308PermanentRedirect;
             headers.Location = "console/";
             return;

@@ -35,7 +35,7 @@ internal sealed class History
         }
     }
 
-    /// <summary>Copies the samples behind a time, the oldest first: a value for each of <see cref="Names"/>, sample by sample.</summary>
+    /// <summary>Copies the samples after a time, oldest first: a value for each of <see cref="Names"/>, sample by sample.</summary>
     /// <param name="milliseconds">Since 1970.</param>
     public (long[] Times, float[] Values) After(long milliseconds)
     {

@@ -8,16 +8,16 @@ using Granary.Server.Identity;
 
 namespace Granary.Server.WebConsole;
 
-/// <summary>Gives out the last hour as JSON, to who has the role root where authentication is on.</summary>
+/// <summary>Serves the statistics of the last hour as JSON. With authentication enabled, it requires the root role.</summary>
 internal sealed class HistoryEndpoint(History history, RangeRates ranges, Callers callers, RefusedRequests refused)
 {
     /// <summary>Below /console/.</summary>
     public const string Path = "history";
 
     /// <summary>
-    /// Answers with all samples, or with those behind <c>?after=</c>, a time in milliseconds since 1970: their times, and for each name a value
-    /// per sample, null where there was nothing to measure. Then what each range takes now: its first key in base64, reads and writes per second.
-    /// Errors are those of the gateway.
+    /// Responds with all samples, or with those after <c>?after=</c>, in Unix milliseconds: their times, and for each name one value per sample,
+    /// null if there was nothing to measure. Then follows the current load of each range: its first key in base64, and reads and writes per
+    /// second. Errors are those of the gateway.
     /// </summary>
     public async Task Serve(HttpContext context)
     {

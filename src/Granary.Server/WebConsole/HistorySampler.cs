@@ -5,8 +5,8 @@ using Granary.Storage.Replicas;
 namespace Granary.Server.WebConsole;
 
 /// <summary>
-/// Takes a sample every few seconds, nearly all of it of what the server counts in any case. In between only durations and events are noted: each adds
-/// to a count.
+/// Takes a sample every few seconds, almost entirely from counters that the server keeps anyway. Between samples it records only durations and events, each of
+/// which increments a counter.
 /// </summary>
 internal sealed partial class HistorySampler : BackgroundService
 {
@@ -69,7 +69,7 @@ internal sealed partial class HistorySampler : BackgroundService
             }
             catch (Exception exception)
             {
-                // No figure is worth the server's end.
+                // A failed sample must not stop the server.
                 Log.Failed(_logger, exception);
             }
 

@@ -5,7 +5,9 @@ using Granary.Storage.Replicas;
 
 namespace Granary.Server.WebConsole;
 
-/// <summary>What each range of the keyspace has to do: of the newest sample only, since there may be many ranges.</summary>
+/// <summary>
+/// The request rates of each key range. Only the newest sample is kept, because there may be many ranges.
+/// </summary>
 internal sealed class RangeRates(Replica replica, GrainRouter router)
 {
     private readonly Dictionary<RangeId, (Rate Reads, Rate Writes)> _rates = [];
