@@ -15,7 +15,7 @@ internal static class SystemErrors
         PathTooLongException => "the path is too long",
 
         // On Unix, HResult is the errno.
-        IOException { HResult: > 0 } => Marshal.GetPInvokeErrorMessage(exception.HResult).ToLowerInvariant(),
+        IOException { HResult: > 0 } => Marshal.GetPInvokeErrorMessage(exception.HResult),
         _ => exception.Message,
     };
 
