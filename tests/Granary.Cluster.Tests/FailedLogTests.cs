@@ -63,7 +63,7 @@ public sealed class FailedLogTests
         Array.ForEach(segments, segment => SetLength(segment, 1 << 20));
         var health = LastHealth(server);
         await FailsAtLast(server);
-        await MustEnd(server, health, "cut");
+        await MustEnd(server, health, "was truncated");
 
         // Who cut the file may have taken records with it: it is not started as if nothing had been.
         var refused = await server.StartExpectingRefusal(Stop);

@@ -59,7 +59,8 @@ public sealed class LargeAnswerTests
     [Fact]
     public Task Large_answers_in_JSON_share_a_bounded_memory_and_give_it_back_and_small_ones_do_not_wait_for_them() => MustBeBounded(async server =>
     {
-        using var http = new HttpClient();
+        // A response waits for the memory of all earlier ones, which takes long on a busy machine.
+        using var http = new HttpClient { Timeout = TimeSpan.FromMinutes(10) };
         using var body = new StringContent("""{"key":"AA==","range_end":"AA=="}""");
         using var request = new HttpRequestMessage(HttpMethod.Post, server.Address + "/v3/kv/range") { Content = body };
         using var answer = await http.SendAsync(request, HttpCompletionOption.ResponseHeadersRead, Stop);

@@ -90,8 +90,12 @@ public sealed class PostgresDiskTests : PostgresTest
         using var other = SmallDisk.Over(second.Home, Mebibytes);
         await first.StartAgain(Stop);
         await second.StartAgain(Stop);
-        disk.Fill(leaving: 50 << 20);
+
+        // The follower first: until it has noticed that its disk is full, the leader would rightly hand over to it.
         other.Fill(leaving: 50 << 20);
+        await Eventually.Holds(
+            "the follower reports its full disk", async () => (await PlainHttp.Get(second.Address + "/health", Stop)).Contains("NOSPACE", StringComparison.Ordinal), Generous, Stop);
+        disk.Fill(leaving: 50 << 20);
         foreach (var server in (Server[])[first, second])
         {
             await Eventually.Holds("a put is refused", async () => await Refusal(server) == "etcdserver: mvcc: database space exceeded", Generous, Stop);

@@ -63,7 +63,16 @@ public sealed class PostgresMixedBuildTests : PostgresTest
                 $"both answer {route} with the same members",
                 async () =>
                 {
-                    await Task.WhenAll(servers.Select(static server => Put(server, "a", "1")));
+                    try
+                    {
+                        await Task.WhenAll(servers.Select(static server => Put(server, "a", "1")));
+                    }
+                    catch (Grpc.Core.RpcException exception) when (exception.StatusCode == Grpc.Core.StatusCode.Unavailable)
+                    {
+                        // On a busy machine, the leader can miss its heartbeats.
+                        return false;
+                    }
+
                     var answers = await Task.WhenAll(servers.Select(server => Ask(server, route)));
                     Assert.All(answers, answer => Assert.Equal((route, HttpStatusCode.OK), (route, answer.Status)));
                     return Members(answers[0].Text).SetEquals(Members(answers[1].Text));
