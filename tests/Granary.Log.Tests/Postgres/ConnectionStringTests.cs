@@ -42,6 +42,7 @@ public sealed class ConnectionStringTests
     }
 
     [Theory]
+    [InlineData("postgresql://db/st%00re", "NUL character")]
     [InlineData("postgresql://db:port/store", "the port is not a number")]
     [InlineData("postgresql://db/store?sslmode=require&colour=red", "query parameter number 2")]
     [InlineData("host=db password='open", "setting number 2 has no closing quote")]

@@ -57,6 +57,7 @@ public static partial class PostgresConnectionString
     private static NpgsqlConnectionStringBuilder FromLibpq(Dictionary<string, string> settings, IDictionary environment) =>
         settings.Any(static setting => setting.Key is not ("password" or "sslpassword") && NextSetting().IsMatch(setting.Value))
             ? throw new FormatException("libpq's keywords are separated by spaces, not by semicolons or commas")
+            : settings.Values.Any(static value => value.Contains('\0', StringComparison.Ordinal)) ? throw new FormatException("a value contains a NUL character")
             : Validated(LibpqSettings.ToNpgsql(LibpqDefaults.Complete(settings, environment)));
 
     private static NpgsqlConnectionStringBuilder FromNpgsql(string text, IDictionary environment)
