@@ -364,11 +364,20 @@ public sealed class CommitLogTests : IDisposable
 
     private SegmentLogOptions Options => new() { Directory = _directory.Path, SegmentBytes = 16 << 10, MaxRecordBytes = 8 << 10 };
 
-    private CommitLog Open(FaultyFiles files) => CommitLog.Open(
-        SegmentLog.Open(Options, _replica.State.AppliedIndex, (_, _) => { }, NullLogger.Instance, files),
-        _replica,
-        new CommitLogOptions { InitialRanges = RangeMap.SplitAt([]), Room = () => Room },
-        NullLogger.Instance);
+    private CommitLog Open(FaultyFiles files)
+    {
+        var records = SegmentLog.Open(Options, _replica.State.AppliedIndex, (_, _) => { }, NullLogger.Instance, files);
+        try
+        {
+            return CommitLog.Open(records, _replica, new CommitLogOptions { InitialRanges = RangeMap.SplitAt([]), Room = () => Room }, NullLogger.Instance);
+        }
+        catch
+        {
+            // Otherwise it keeps preparing a segment while the directory is deleted.
+            records.Dispose();
+            throw;
+        }
+    }
 
     private CommitBatch Puts(int count, string prefix = "k", int valueBytes = 10)
     {
