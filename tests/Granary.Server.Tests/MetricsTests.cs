@@ -184,7 +184,7 @@ public sealed partial class MetricsTests
                           - exp_labels: { severity: warning, job: granary, instance: follower }
                             exp_annotations:
                               summary: follower is 19995 records behind the leader.
-                              description: Reads there wait for it, or are old if they are serializable. Look at its CPU, its disk, and the network to the leader.
+                              description: Its linearizable reads are slow, and its serializable reads are stale. Check its CPU, its disk and the network to the leader.
                 """,
                 Stop);
             var run = await Promtool("", "test", "rules", file);
