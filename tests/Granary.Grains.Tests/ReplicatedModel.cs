@@ -30,7 +30,7 @@ internal sealed class ReplicatedModel : IDisposable
     public void Write(IMessage request)
     {
         using var view = Replica.View();
-        var evaluation = new BatchEvaluation(view, decidesLarge: true, _listedDeletions);
+        var evaluation = new BatchEvaluation(view, evaluatesLarge: true, _listedDeletions);
         try
         {
             evaluation.Write(request, Caller.Server, CancellationToken.None);

@@ -35,9 +35,9 @@ internal sealed class ModelView(ModelStore store) : IKeyspaceView
 
     public KeyValue? Find(ByteString key, long revision) => store.PairsAt(revision).Find(pair => pair.Key == key)?.Clone();
 
-    public IPairCursor Scan(KeyRange keys, long revision) => new Cursor([.. store.PairsAt(revision).Where(pair => keys.Contains(pair.Key))]);
+    public IKeyValueCursor Scan(KeyRange keys, long revision) => new Cursor([.. store.PairsAt(revision).Where(pair => keys.Contains(pair.Key))]);
 
-    private sealed class Cursor(List<KeyValue> pairs) : IPairCursor
+    private sealed class Cursor(List<KeyValue> pairs) : IKeyValueCursor
     {
         private int _position = -1;
 

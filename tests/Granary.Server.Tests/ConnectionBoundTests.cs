@@ -61,7 +61,7 @@ public sealed class ConnectionBoundTests
     [Fact]
     public async Task Of_strangers_the_one_that_takes_longest_is_cut_off()
     {
-        var bound = new ConnectionBound(100, mostStrangers: 3);
+        var bound = new ConnectionBound(100, maxSilent: 3);
         var connections = Enumerable.Range(0, 5).Select(static _ => new DefaultConnectionContext()).ToArray();
         var serving = connections[..4].Select(connection => bound.Serve(connection, Open)).ToList();
         await serving[0];

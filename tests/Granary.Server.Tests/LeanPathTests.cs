@@ -217,7 +217,7 @@ public sealed class LeanPathTests
         static string Names(HttpHeaders headers) => string.Join(' ', headers.Select(static header => header.Key).Order(StringComparer.Ordinal));
     }
 
-    private sealed record Call(string Method, params byte[][] Pieces)
+    private sealed record Call(string Method, params byte[][] Chunks)
     {
         public string? Timeout { get; init; }
 
@@ -237,7 +237,7 @@ public sealed class LeanPathTests
 
         protected override async Task SerializeToStreamAsync(Stream stream, TransportContext? context)
         {
-            foreach (var piece in _call.Pieces)
+            foreach (var piece in _call.Chunks)
             {
                 await stream.WriteAsync(piece, Stop);
                 await stream.FlushAsync(Stop);

@@ -13,7 +13,7 @@ public sealed class BackgroundCompactionTests
     public void Files_are_rewritten_from_when_it_is_said()
     {
         using var place = new StorePlace(onDisk: true);
-        var options = new RocksStoreOptions { Directory = place.StoreDirectory, CompactsAtOnce = false };
+        var options = new RocksStoreOptions { Directory = place.StoreDirectory, CompactsImmediately = false };
         using (var filled = new RocksStore(options))
         {
             for (var i = 0; i < Files; i++)
@@ -54,7 +54,7 @@ public sealed class BackgroundCompactionTests
         }
 
         var rewriting = Task.Run(() => store.Reclaim(Family.History), TestContext.Current.CancellationToken);
-        SpinWait.SpinUntil(() => rewriting.IsCompleted || store.Figures.RunningCompactionsCount > 0, TimeSpan.FromSeconds(60));
+        SpinWait.SpinUntil(() => rewriting.IsCompleted || store.Statistics.RunningCompactionsCount > 0, TimeSpan.FromSeconds(60));
         store.Dispose();
 
         // Which nobody else may have open.

@@ -129,7 +129,7 @@ public sealed class LaggingStoreTests
         var before = store.UnflushedBytes;
         Put(store, 0, 1000);
         Assert.InRange(store.UnflushedBytes - before, 16_000, 32_000);
-        Assert.Equal(1000, store.Figures.KeysCount);
+        Assert.Equal(1000, store.Statistics.KeysCount);
         store.Flush();
         using var files = new RocksStore(new RocksStoreOptions { Directory = place.StoreDirectory, ReadOnly = true });
         using var snapshot = files.Snapshot();

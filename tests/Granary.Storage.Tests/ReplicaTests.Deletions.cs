@@ -41,9 +41,9 @@ public abstract partial class ReplicaTests
         var history = new History(replica, listedDeletions: 0);
         PutAndDelete(history);
         Assert.True(replica.HasDeferred);
-        Assert.True(replica.WaitForRoom().IsCompleted);
+        Assert.True(replica.WaitForSpace().IsCompleted);
         var settled = replica.SettledView(Stop).AsTask();
-        var room = replica.WaitForRoom();
+        var room = replica.WaitForSpace();
         Assert.False(room.IsCompleted);
         while (replica.HasDeferred)
         {
@@ -56,12 +56,12 @@ public abstract partial class ReplicaTests
         PutAndDelete(history);
         Assert.True(replica.HasDeferred);
         settled = replica.SettledView(Stop).AsTask();
-        room = replica.WaitForRoom();
+        room = replica.WaitForSpace();
         replica.StopDeferred(new InvalidOperationException("the log has failed"));
         await Assert.ThrowsAsync<InvalidOperationException>(() => settled.WaitAsync(TimeSpan.FromSeconds(60), Stop));
         await Assert.ThrowsAsync<InvalidOperationException>(() => replica.SettledView(Stop).AsTask());
         await room.WaitAsync(TimeSpan.FromSeconds(60), Stop);
-        Assert.True(replica.WaitForRoom().IsCompleted);
+        Assert.True(replica.WaitForSpace().IsCompleted);
     }
 
     [Fact]
@@ -99,7 +99,7 @@ public abstract partial class ReplicaTests
         var history = new History(replica, listedDeletions: 0);
         PutAndDelete(history);
         ApplyDeferred(replica, 4);
-        replica.HasRoomForHistory = () => false;
+        replica.HasSpaceForHistory = () => false;
         Assert.False(replica.CanApplyDeferred);
         history.Compact(history.Model.Revision);
         Assert.Equal(!owed, replica.CanApplyDeferred);
@@ -116,7 +116,7 @@ public abstract partial class ReplicaTests
     public void Without_room_for_history_more_and_more_deletions_wait_and_nothing_waits_for_them()
     {
         using var place = new StorePlace(onDisk);
-        using var replica = new Replica(place.Open()) { HasRoomForHistory = () => false, MayRemove = _ => true };
+        using var replica = new Replica(place.Open()) { HasSpaceForHistory = () => false, MayRemove = _ => true };
         var history = new History(replica, listedDeletions: 0);
         for (var i = 0; i < 20; i++)
         {

@@ -388,7 +388,7 @@ public abstract partial class ReplicaTests
             {
                 var matters = family switch
                 {
-                    Family.Latest => PairCodec.ReadModRevision(LatestEntry.PairOf(cursor.Value)) > compacted,
+                    Family.Latest => KeyValueCodec.ReadModRevision(LatestEntry.KeyValueOf(cursor.Value)) > compacted,
                     Family.History => HistoryEntry.ReadEnd(cursor.Value) > compacted,
                     Family.Events => StoredEvent.Read(cursor.Key, cursor.Value) is { } change && change.Revision > compacted
                         && !(change.IsDelete && change.PreviousModRevision == 0),

@@ -11,7 +11,7 @@ namespace Granary.Grains.Hosting;
 
 /// <summary>Owns the removal of compacted history on this silo: in steps, with pauses, until the replica's compacted revision is reached.</summary>
 public sealed partial class CompactionWorker(
-    Replica replica, HistoryHold hold, KeyRangeOptions options, TimeProvider time, ILogger<CompactionWorker> logger) : BackgroundService
+    Replica replica, HistoryPin hold, KeyRangeOptions options, TimeProvider time, ILogger<CompactionWorker> logger) : BackgroundService
 {
     // How long a compaction waits after it finds the disk full.
     private static readonly TimeSpan FullDiskWait = TimeSpan.FromSeconds(1);

@@ -32,14 +32,14 @@ public static class GranaryGrainsExtensions
         services.AddMetrics().AddSingleton<KeyRangeMetrics>().AddSingleton<WatchMetrics>().AddSingleton<LeaseMetrics>();
         services.AddSingleton<LatchTable>();
         services.AddSingleton(new ScanSlots(2 * Environment.ProcessorCount, options.MaxWaitingScans));
-        services.AddSingleton(new AnswerBudget(options.AnswerMemoryBytes, Environment.ProcessorCount));
+        services.AddSingleton(new ResponseBudget(options.ResponseMemoryBytes, Environment.ProcessorCount));
         services.AddSingleton<CompactionWorker>();
         services.AddSingleton<IHostedService>(provider => provider.GetRequiredService<CompactionWorker>());
         services.AddSingleton(options.AutoCompaction);
         services.AddHostedService<AutoCompaction>();
         services.AddGranarySerialization();
         services.AddSingleton<WatchStreams>();
-        services.AddSingleton<HistoryHold>();
+        services.AddSingleton<HistoryPin>();
         silo.AddGranaryStreams();
         services.AddHostedService<LeaseStart>();
         services.AddSingleton<ForwardedCalls>();
@@ -69,7 +69,7 @@ public static class GranaryGrainsExtensions
             services.AddSingleton<OtherReplicas>();
             services.AddSingleton<ReplicaComparison>();
             services.AddHostedService<CorruptionCheck>();
-            services.AddHostedService<FullDiskHandover>();
+            services.AddHostedService<FullDiskTransfer>();
         }
         else
         {

@@ -12,7 +12,7 @@ internal sealed class SessionGrain(ISessions sessions, ILeadership leadership) :
     public async ValueTask Add(Session session, CancellationToken cancellationToken)
     {
         // Until then the token's user might be unknown here, and the token would be treated as invalid.
-        await leadership.Caught(session.Index, cancellationToken);
+        await leadership.WaitForApplied(session.Index, cancellationToken);
         sessions.Add(session);
     }
 }

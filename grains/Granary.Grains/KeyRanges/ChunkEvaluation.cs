@@ -11,23 +11,23 @@ namespace Granary.Grains.KeyRanges;
 internal sealed class ChunkEvaluation : IDisposable
 {
     // Large values may follow the small ones from which the number of key-values was chosen.
-    private const long MostBytes = 1 << 20;
+    private const long MaxBytes = 1 << 20;
 
     private readonly ReplicaView _view;
     private readonly RangeRequest _request;
-    private readonly int _maxPairs;
+    private readonly int _maxKeyValues;
     private readonly long _revision;
     private long _bytes;
     private readonly RangeResponse _part = new();
-    private readonly IPairCursor? _cursor;
+    private readonly IKeyValueCursor? _cursor;
     private bool _isLast;
 
     /// <exception cref="EtcdException">The revision is compacted or in the future.</exception>
-    public ChunkEvaluation(ReplicaView view, RangeRequest request, ByteString from, int maxPairs)
+    public ChunkEvaluation(ReplicaView view, RangeRequest request, ByteString from, int maxKeyValues)
     {
         _view = view;
         _request = request;
-        _maxPairs = maxPairs;
+        _maxKeyValues = maxKeyValues;
         _revision = request.Revision > 0 ? request.Revision : view.Revision;
         if (_revision > view.Revision)
         {
@@ -44,9 +44,9 @@ internal sealed class ChunkEvaluation : IDisposable
         {
             _cursor = view.Scan(keys, _revision);
         }
-        else if (keys.IsSingleKey && view.Find(from, _revision) is { } pair)
+        else if (keys.IsSingleKey && view.Find(from, _revision) is { } keyValue)
         {
-            _part.Kvs.Add(request.KeysOnly ? RangeEvaluation.WithoutValue(pair) : pair);
+            _part.Kvs.Add(request.KeysOnly ? RangeEvaluation.WithoutValue(keyValue) : keyValue);
         }
     }
 
@@ -56,14 +56,14 @@ internal sealed class ChunkEvaluation : IDisposable
         var move = CursorMove.End;
         while (_cursor is not null && (move = _cursor.MoveNext(ref maxEntries)) == CursorMove.Pair)
         {
-            if (_part.Kvs.Count == _maxPairs || _bytes >= MostBytes)
+            if (_part.Kvs.Count == _maxKeyValues || _bytes >= MaxBytes)
             {
                 return true;
             }
 
-            var pair = _cursor.Read(!_request.KeysOnly);
-            _bytes += pair.Key.Length + pair.Value.Length;
-            _part.Kvs.Add(pair);
+            var keyValue = _cursor.Read(!_request.KeysOnly);
+            _bytes += keyValue.Key.Length + keyValue.Value.Length;
+            _part.Kvs.Add(keyValue);
         }
 
         _isLast = move == CursorMove.End;

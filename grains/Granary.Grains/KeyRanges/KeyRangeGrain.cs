@@ -23,8 +23,8 @@ namespace Granary.Grains.KeyRanges;
 internal sealed class KeyRangeGrain : Grain, IKeyRangeGrain
 {
     // After this many conflicts a batch is retried one request at a time, which removes the dependencies among its own requests.
-    private const int RefusalsBeforeSingles = 3;
-    private const int MaxRefusals = 100;
+    private const int ConflictsBeforeSingles = 3;
+    private const int MaxConflicts = 100;
 
     // The key-values of this many writes are being prefetched while one write is evaluated.
     private const int PrefetchedWrites = 4;
@@ -38,7 +38,7 @@ internal sealed class KeyRangeGrain : Grain, IKeyRangeGrain
     private readonly ICommitLog _log;
     private readonly KeyRangeOptions _options;
     private readonly KeyRangeMetrics _metrics;
-    private readonly OwnRangeWriter _writer;
+    private readonly LocalRangeWriter _writer;
     private readonly LatchQueue _latches;
     private readonly LargeDeletionQueue _large;
     private readonly List<PendingWrite> _batch = [];
@@ -79,7 +79,7 @@ internal sealed class KeyRangeGrain : Grain, IKeyRangeGrain
         try
         {
             // Let work in progress finish. A finished evaluation restarts the pump, but the pump starts no new evaluation.
-            await _large.Decisions;
+            await _large.Evaluations;
             await _pump;
         }
         finally
@@ -91,11 +91,11 @@ internal sealed class KeyRangeGrain : Grain, IKeyRangeGrain
 
     public ValueTask<PutResponse> Put(PutRequest request, Caller caller, CancellationToken cancellationToken) => _writer.Put(request, caller, cancellationToken);
 
-    public ValueTask<DeleteRangeResponse?> DeleteRange(DeleteRangeRequest request, Caller caller, AnswerShare? share, CancellationToken cancellationToken) =>
-        _writer.DeleteRange(request, caller, share, cancellationToken);
+    public ValueTask<DeleteRangeResponse?> DeleteRange(DeleteRangeRequest request, Caller caller, ResponseReservation? reservation, CancellationToken cancellationToken) =>
+        _writer.DeleteRange(request, caller, reservation, cancellationToken);
 
-    public ValueTask<TxnResponse?> Txn(TxnRequest request, Caller caller, AnswerShare? share, CancellationToken cancellationToken) =>
-        _writer.Txn(request, caller, share, cancellationToken);
+    public ValueTask<TxnResponse?> Txn(TxnRequest request, Caller caller, ResponseReservation? reservation, CancellationToken cancellationToken) =>
+        _writer.Txn(request, caller, reservation, cancellationToken);
 
     public ValueTask<LeaseGrantResponse> Grant(LeaseGrantRequest request, Caller caller, CancellationToken cancellationToken) =>
         _writer.Grant(request, caller, cancellationToken);
@@ -179,7 +179,7 @@ internal sealed class KeyRangeGrain : Grain, IKeyRangeGrain
 
             if (_isLeaving)
             {
-                if (_large.HasDecided)
+                if (_large.HasEvaluated)
                 {
                     continue;
                 }
@@ -190,7 +190,7 @@ internal sealed class KeyRangeGrain : Grain, IKeyRangeGrain
             _writer.Queue.TakeBatch(_batch);
             if (_batch.Count == 0)
             {
-                if (!_large.HasDecided && _latches.IsEmpty && _writer.Queue.TryRest())
+                if (!_large.HasEvaluated && _latches.IsEmpty && _writer.Queue.TryRest())
                 {
                     return;
                 }
@@ -206,23 +206,23 @@ internal sealed class KeyRangeGrain : Grain, IKeyRangeGrain
     /// <summary>Processes all writes of the batch.</summary>
     private async Task RunAll()
     {
-        var most = int.MaxValue;
+        var max = int.MaxValue;
         while (_batch.Count > 0)
         {
             try
             {
-                _batch.RemoveRange(0, await Run(_batch, most, decidesLarge: false));
+                _batch.RemoveRange(0, await Run(_batch, max, evaluatesLarge: false));
             }
-            catch (EtcdException exception) when (exception.Error == EtcdError.RequestTooLarge && most > 1)
+            catch (EtcdException exception) when (exception.Error == EtcdError.RequestTooLarge && max > 1)
             {
                 // Not every write is too large. Retry them one by one, so that only the oversized one fails.
-                most = 1;
+                max = 1;
             }
             catch (EtcdException exception) when (exception.Error == EtcdError.RequestTooLarge)
             {
                 _batch[0].Fail(exception);
                 _batch.RemoveAt(0);
-                most = int.MaxValue;
+                max = int.MaxValue;
             }
             catch (Exception exception)
             {
@@ -237,26 +237,26 @@ internal sealed class KeyRangeGrain : Grain, IKeyRangeGrain
     }
 
     /// <summary>Evaluates and commits writes from the start of the list. Returns the number of writes processed.</summary>
-    private async Task<int> Run(List<PendingWrite> batch, int maxWrites, bool decidesLarge)
+    private async Task<int> Run(List<PendingWrite> batch, int maxWrites, bool evaluatesLarge)
     {
-        for (var refusals = 0; refusals < MaxRefusals; refusals++)
+        for (var conflicts = 0; conflicts < MaxConflicts; conflicts++)
         {
             var start = Stopwatch.GetTimestamp();
             using var view = _replica.View();
-            var evaluation = new BatchEvaluation(view, decidesLarge, _options.MaxBatchChanges);
+            var evaluation = new BatchEvaluation(view, evaluatesLarge, _options.MaxBatchChanges);
             List<ActivityContext>? sampled = null;
             List<PendingWrite>? large = null;
-            var most = refusals < RefusalsBeforeSingles ? Math.Min(batch.Count, maxWrites) : 1;
+            var max = conflicts < ConflictsBeforeSingles ? Math.Min(batch.Count, maxWrites) : 1;
             var (count, prefetched) = (0, 0);
-            while (count < most && evaluation.ChangeCount < _options.MaxBatchChanges && evaluation.SupersededBytes < _options.MaxBatchBytes)
+            while (count < max && evaluation.ChangeCount < _options.MaxBatchChanges && evaluation.SupersededBytes < _options.MaxBatchBytes)
             {
-                for (; prefetched < Math.Min(count + PrefetchedWrites, most); prefetched++)
+                for (; prefetched < Math.Min(count + PrefetchedWrites, max); prefetched++)
                 {
-                    ReplacedPairs.Prefetch(view, batch[prefetched].Request);
+                    ReplacedVersions.Prefetch(view, batch[prefetched].Request);
                 }
 
                 var write = batch[count++];
-                if (!write.TryDecide(evaluation))
+                if (!write.TryEvaluate(evaluation))
                 {
                     (large ??= []).Add(write);
                 }
@@ -266,26 +266,26 @@ internal sealed class KeyRangeGrain : Grain, IKeyRangeGrain
                 }
             }
 
-            var decided = Stopwatch.GetTimestamp();
+            var evaluated = Stopwatch.GetTimestamp();
             _metrics.BatchRequests.Record(batch.Count);
-            _metrics.Evaluation.Record(Stopwatch.GetElapsedTime(start, decided).TotalSeconds);
+            _metrics.Evaluation.Record(Stopwatch.GetElapsedTime(start, evaluated).TotalSeconds);
 
             // A request that changed nothing may have read what this batch is about to write, so all responses wait for the commit.
             if (evaluation.IsIdle
                 || await _log.Append(new CommitBatch(evaluation, view.State.AppliedIndex, _term, view.State.Ranges!.Version, null, sampled ?? [])) == AppendOutcome.Committed)
             {
-                _metrics.Commit.Record(Stopwatch.GetElapsedTime(decided).TotalSeconds);
+                _metrics.Commit.Record(Stopwatch.GetElapsedTime(evaluated).TotalSeconds);
                 _large.Note(evaluation);
                 for (var i = 0; i < count; i++)
                 {
                     if (large?.Contains(batch[i]) != true)
                     {
-                        batch[i].Answer();
+                        batch[i].Respond();
                     }
                 }
 
                 large?.ForEach(_large.Add);
-                _large.Decide();
+                _large.Evaluate();
                 return count;
             }
 
@@ -305,7 +305,7 @@ internal sealed class KeyRangeGrain : Grain, IKeyRangeGrain
             {
                 if (large.Evaluation.IsIdle || (!large.IsOutdated && await Append(large)))
                 {
-                    write.Answer();
+                    write.Respond();
                     return;
                 }
 
@@ -313,11 +313,11 @@ internal sealed class KeyRangeGrain : Grain, IKeyRangeGrain
                 if (++write.Attempts < LargeDeletion.MaxAttempts)
                 {
                     _large.Add(write);
-                    _large.Decide();
+                    _large.Evaluate();
                 }
                 else
                 {
-                    await Run([write], 1, decidesLarge: true);
+                    await Run([write], 1, evaluatesLarge: true);
                 }
             }
             catch (Exception exception)

@@ -32,7 +32,7 @@ public sealed record KeyRangeOptions
     public int MaxWaitingScans { get; init; } = 1000;
 
     /// <summary>The bytes of memory that large responses may use before further ones wait.</summary>
-    public long AnswerMemoryBytes { get; init; } = 1 << 30;
+    public long ResponseMemoryBytes { get; init; } = 1 << 30;
 
     /// <summary>Events that one step of a compaction removes.</summary>
     public int CompactionBatchLimit { get; init; } = 1000;

@@ -24,7 +24,7 @@ internal sealed class KeyRangeReaderGrain(Replica replica, ScanSlots slots, KeyR
     // The entries of one stream chunk that are scanned within the grain's turn.
     private const int EntriesPerTurn = 4096;
 
-    public ValueTask<RangeResponse?> Range(RangeRequest request, Caller caller, AnswerShare? share, CancellationToken cancellationToken)
+    public ValueTask<RangeResponse?> Range(RangeRequest request, Caller caller, ResponseReservation? reservation, CancellationToken cancellationToken)
     {
         var start = Stopwatch.GetTimestamp();
         using var span = GrainTrace.StartWork("evaluate", GrainTrace.Caller());
@@ -52,10 +52,10 @@ internal sealed class KeyRangeReaderGrain(Replica replica, ScanSlots slots, KeyR
             }
         }
 
-        return new(GoOn(view, evaluation, share, start, cancellationToken));
+        return new(GoOn(view, evaluation, reservation, start, cancellationToken));
     }
 
-    public ValueTask<RangeChunk> ReadChunk(RangeRequest request, Caller caller, ByteString from, int maxPairs, CancellationToken cancellationToken)
+    public ValueTask<RangeChunk> ReadChunk(RangeRequest request, Caller caller, ByteString from, int maxKeyValues, CancellationToken cancellationToken)
     {
         var view = replica.View();
         ChunkEvaluation? evaluation = null;
@@ -63,7 +63,7 @@ internal sealed class KeyRangeReaderGrain(Replica replica, ScanSlots slots, KeyR
         try
         {
             EtcdException.ThrowIf(AccessRules.Check(view, caller, request));
-            evaluation = new ChunkEvaluation(view, request, from, maxPairs);
+            evaluation = new ChunkEvaluation(view, request, from, maxKeyValues);
             if (evaluation.Step(EntriesPerTurn))
             {
                 return new(evaluation.Chunk());
@@ -82,7 +82,7 @@ internal sealed class KeyRangeReaderGrain(Replica replica, ScanSlots slots, KeyR
         return new(GoOn(evaluation, cancellationToken));
     }
 
-    public ValueTask<TxnResponse?> Txn(TxnRequest request, Caller caller, AnswerShare? share, CancellationToken cancellationToken)
+    public ValueTask<TxnResponse?> Txn(TxnRequest request, Caller caller, ResponseReservation? reservation, CancellationToken cancellationToken)
     {
         using var span = GrainTrace.StartWork("evaluate", GrainTrace.Caller());
         return IsShort(request) ? new(Evaluate()) : new(Scan(Evaluate, cancellationToken));
@@ -93,19 +93,19 @@ internal sealed class KeyRangeReaderGrain(Replica replica, ScanSlots slots, KeyR
             {
                 using var view = replica.View();
                 EtcdException.ThrowIf(AccessRules.Check(view, caller, request));
-                var response = new BatchEvaluation(view) { OnRead = share?.NewCounter() }.Txn(request, cancellationToken);
+                var response = new BatchEvaluation(view) { OnRead = reservation?.NewCounter() }.Txn(request, cancellationToken);
                 metrics.Txns.Add(1);
-                share?.EndReading();
+                reservation?.EndReading();
                 return response;
             }
-            catch (NoRoomException)
+            catch (BudgetExhaustedException)
             {
                 return null;
             }
         }
     }
 
-    public ValueTask<IReadOnlyList<ByteString>?> AttachedKeys(long lease, Caller caller, AnswerShare? share, CancellationToken cancellationToken) =>
+    public ValueTask<IReadOnlyList<ByteString>?> AttachedKeys(long lease, Caller caller, ResponseReservation? reservation, CancellationToken cancellationToken) =>
         new(Scan(
             () =>
             {
@@ -116,7 +116,7 @@ internal sealed class KeyRangeReaderGrain(Replica replica, ScanSlots slots, KeyR
                 foreach (var key in view.Attached(lease, cancellationToken))
                 {
                     bytes += key.Length + KeyOverheadBytes;
-                    if (share?.TryGrowTo(bytes) is false)
+                    if (reservation?.TryGrowTo(bytes) is false)
                     {
                         return null;
                     }
@@ -124,13 +124,13 @@ internal sealed class KeyRangeReaderGrain(Replica replica, ScanSlots slots, KeyR
                     keys.Add(key);
                 }
 
-                share?.EndReading();
+                reservation?.EndReading();
                 return (IReadOnlyList<ByteString>?)keys;
             },
             cancellationToken));
 
     private async Task<RangeResponse?> GoOn(
-        ReplicaView view, RangeEvaluation evaluation, AnswerShare? share, long start, CancellationToken cancellationToken)
+        ReplicaView view, RangeEvaluation evaluation, ResponseReservation? reservation, long start, CancellationToken cancellationToken)
     {
         using (view)
         using (evaluation)
@@ -141,20 +141,20 @@ internal sealed class KeyRangeReaderGrain(Replica replica, ScanSlots slots, KeyR
                     do
                     {
                         cancellationToken.ThrowIfCancellationRequested();
-                        if (share?.TryGrowTo(evaluation.Bytes) is false)
+                        if (reservation?.TryGrowTo(evaluation.Bytes) is false)
                         {
                             return null;
                         }
 
-                        if (share is { IsTaken: true, Pairs: { } pairs })
+                        if (reservation is { IsTaken: true, Pairs: { } keyValues })
                         {
-                            evaluation.WriteTo(pairs);
+                            evaluation.WriteTo(keyValues);
                         }
                     }
                     while (!evaluation.Step(EntriesPerStep));
 
-                    share?.GrowTo(evaluation.Bytes);
-                    share?.EndReading();
+                    reservation?.GrowTo(evaluation.Bytes);
+                    reservation?.EndReading();
                     metrics.CountRange(start);
                     return evaluation.Response();
                 },

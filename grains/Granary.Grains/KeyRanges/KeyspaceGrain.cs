@@ -24,20 +24,20 @@ internal sealed class KeyspaceGrain(
     Replica replica, ICommitLog log, LatchTable latches, ForwardedCalls forwarded, CompactionWorker compaction, KeyRangeOptions options, KeyRangeMetrics metrics)
     : Grain, IKeyspaceGrain
 {
-    private const int MaxRefusals = 100;
+    private const int MaxConflicts = 100;
 
-    public async ValueTask<DeleteRangeResponse?> DeleteRange(DeleteRangeRequest request, Caller caller, AnswerShare? share, CancellationToken cancellationToken) =>
-        (DeleteRangeResponse?)await Coordinate(request, caller, view => RangesTouched.By(request, view.State.Ranges!), cancellationToken, share: share);
+    public async ValueTask<DeleteRangeResponse?> DeleteRange(DeleteRangeRequest request, Caller caller, ResponseReservation? reservation, CancellationToken cancellationToken) =>
+        (DeleteRangeResponse?)await Coordinate(request, caller, view => RangesTouched.By(request, view.State.Ranges!), cancellationToken, reservation: reservation);
 
-    public async ValueTask<TxnResponse?> Txn(TxnRequest request, Caller caller, AnswerShare? share, CancellationToken cancellationToken) =>
-        (TxnResponse?)await Coordinate(request, caller, view => RangesTouched.By(request, view.State.Ranges!), cancellationToken, metrics.Txns, share);
+    public async ValueTask<TxnResponse?> Txn(TxnRequest request, Caller caller, ResponseReservation? reservation, CancellationToken cancellationToken) =>
+        (TxnResponse?)await Coordinate(request, caller, view => RangesTouched.By(request, view.State.Ranges!), cancellationToken, metrics.Txns, reservation);
 
     public async ValueTask<LeaseRevokeResponse> Revoke(LeaseRevokeRequest request, Caller caller, CancellationToken cancellationToken) =>
         (LeaseRevokeResponse)(await Coordinate(request, caller, view => RangesOf(request.ID, view), cancellationToken))!;
 
     public async ValueTask<CompactionResponse> Compact(CompactionRequest request, Caller caller, CancellationToken cancellationToken)
     {
-        await log.Prove(cancellationToken);
+        await log.ConfirmLeadership(cancellationToken);
         forwarded.MakeOnce();
         var state = replica.State;
         EtcdException.ThrowIf(AccessRules.CheckAdmin(state.Auth, caller) ?? (state.HasAlarm(AlarmType.Corrupt) ? EtcdError.Corrupt : null));
@@ -69,22 +69,22 @@ internal sealed class KeyspaceGrain(
 
     public async ValueTask<long> ChangeAuth(AuthRequest request, ByteString hash, Caller caller, CancellationToken cancellationToken)
     {
-        await log.Prove(cancellationToken);
+        await log.ConfirmLeadership(cancellationToken);
         forwarded.MakeOnce();
         var message = request.Message;
-        await log.ChangeAuth(auth => AuthRules.Decide(auth, caller, message, hash));
+        await log.ChangeAuth(auth => AuthRules.Evaluate(auth, caller, message, hash));
         return replica.State.AppliedIndex;
     }
 
     /// <summary>Executes a write. Returns null, and writes nothing, if the budget has no memory for its response.</summary>
     private async Task<IMessage?> Coordinate(
-        IMessage request, Caller caller, Func<ReplicaView, IReadOnlyList<RangeId>> touched, CancellationToken cancellationToken, Counter<long>? answered = null, AnswerShare? share = null)
+        IMessage request, Caller caller, Func<ReplicaView, IReadOnlyList<RangeId>> touched, CancellationToken cancellationToken, Counter<long>? completed = null, ResponseReservation? reservation = null)
     {
         var term = KeyRangeGrainKey.Term(this.GetPrimaryKeyString());
         await log.Admit(request, cancellationToken);
         forwarded.MakeOnce();
-        using var write = new PendingWrite(request, caller, 0, GrainTrace.Caller(), metrics, cancellationToken, share);
-        for (var refusals = 0; refusals < MaxRefusals; refusals++)
+        using var write = new PendingWrite(request, caller, 0, GrainTrace.Caller(), metrics, cancellationToken, reservation);
+        for (var conflicts = 0; conflicts < MaxConflicts; conflicts++)
         {
             cancellationToken.ThrowIfCancellationRequested();
 
@@ -92,7 +92,7 @@ internal sealed class KeyspaceGrain(
             using var large = write.IsLarge && write.Attempts++ < LargeDeletion.MaxAttempts ? new LargeDeletion(write, replica.View(), options.MaxBatchChanges) : null;
             if (large is not null)
             {
-                await large.Decide();
+                await large.Evaluate();
             }
 
             var latch = latches.Open(options.LatchLifetime);
@@ -117,16 +117,16 @@ internal sealed class KeyspaceGrain(
 
                 // A lease may have gained keys in other ranges while these were being latched, so check again on the state used for the evaluation.
                 using var current = large is null ? replica.View() : null;
-                var decided = current ?? large!.View;
-                if (touched(decided).All(ranges.Contains) && await (large is null ? TryCommit(write, decided, term, latch) : TryCommit(large, term, latch)))
+                var evaluated = current ?? large!.View;
+                if (touched(evaluated).All(ranges.Contains) && await (large is null ? TryCommit(write, evaluated, term, latch) : TryCommit(large, term, latch)))
                 {
-                    write.Answer();
-                    var answer = await write.Completion;
-                    answered?.Add(1);
-                    return answer;
+                    write.Respond();
+                    var response = await write.Completion;
+                    completed?.Add(1);
+                    return response;
                 }
             }
-            catch (NoRoomException)
+            catch (BudgetExhaustedException)
             {
                 return null;
             }
@@ -154,8 +154,8 @@ internal sealed class KeyspaceGrain(
 
     private async Task<bool> TryCommit(PendingWrite write, ReplicaView view, long term, Guid latch)
     {
-        var evaluation = new BatchEvaluation(view, decidesLarge: write.IsLarge, options.MaxBatchChanges);
-        return write.TryDecide(evaluation) && await TryCommit(write, evaluation, view, term, latch);
+        var evaluation = new BatchEvaluation(view, evaluatesLarge: write.IsLarge, options.MaxBatchChanges);
+        return write.TryEvaluate(evaluation) && await TryCommit(write, evaluation, view, term, latch);
     }
 
     private async Task<bool> TryCommit(LargeDeletion large, long term, Guid latch)

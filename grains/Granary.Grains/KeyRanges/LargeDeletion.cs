@@ -38,7 +38,7 @@ internal sealed class LargeDeletion : IDisposable
     {
         Write = write;
         View = view;
-        Evaluation = new BatchEvaluation(view, decidesLarge: true, listedDeletions);
+        Evaluation = new BatchEvaluation(view, evaluatesLarge: true, listedDeletions);
         _keys = write.Request is DeleteRangeRequest delete ? new KeyRange(delete.Key, delete.RangeEnd) : null;
     }
 
@@ -49,8 +49,8 @@ internal sealed class LargeDeletion : IDisposable
     public BatchEvaluation Evaluation { get; }
 
     /// <summary>Evaluates the deletion on a dedicated thread, because it would occupy a thread-pool thread for too long.</summary>
-    public Task Decide() => Task.Factory.StartNew(
-        () => Write.TryDecide(Evaluation), CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default);
+    public Task Evaluate() => Task.Factory.StartNew(
+        () => Write.TryEvaluate(Evaluation), CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default);
 
     /// <summary>Whether its keys may have changed since its snapshot.</summary>
     public bool IsOutdated { get; private set; }

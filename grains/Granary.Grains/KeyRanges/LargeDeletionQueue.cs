@@ -11,33 +11,33 @@ namespace Granary.Grains.KeyRanges;
 /// </summary>
 /// <param name="replica">The replica on which deletions are evaluated.</param>
 /// <param name="listedDeletions">The most keys that a deletion lists individually. A larger one becomes a single bulk change.</param>
-/// <param name="whenDecided">Called when a deletion is ready to be committed.</param>
-internal sealed class LargeDeletionQueue(Replica replica, int listedDeletions, Action whenDecided)
+/// <param name="whenEvaluated">Called when a deletion is ready to be committed.</param>
+internal sealed class LargeDeletionQueue(Replica replica, int listedDeletions, Action whenEvaluated)
 {
     // Each evaluation occupies a CPU.
-    private const int MaxDeciding = 2;
+    private const int MaxEvaluating = 2;
 
     // The maximum queue length. Further deletions are rejected.
-    private const int MaxUndecided = 64;
+    private const int MaxUnevaluated = 64;
 
-    private readonly Queue<PendingWrite> _undecided = new();
-    private readonly List<LargeDeletion> _deciding = [];
-    private readonly Queue<LargeDeletion> _decided = new();
+    private readonly Queue<PendingWrite> _unevaluated = new();
+    private readonly List<LargeDeletion> _evaluating = [];
+    private readonly Queue<LargeDeletion> _evaluated = new();
 
     // Completes when the replica can accept another large deletion.
-    private Task _room = Task.CompletedTask;
+    private Task _space = Task.CompletedTask;
 
     // Once set, new deletions are rejected.
     private bool _isStopping;
 
     /// <summary>Whether a deletion is ready to be committed.</summary>
-    public bool HasDecided => _decided.Count > 0;
+    public bool HasEvaluated => _evaluated.Count > 0;
 
     /// <summary>Completes when all evaluations that have started are finished.</summary>
-    public Task Decisions { get; private set; } = Task.CompletedTask;
+    public Task Evaluations { get; private set; } = Task.CompletedTask;
 
     /// <summary>Takes the next deletion that is ready to be committed.</summary>
-    public bool TryTake([NotNullWhen(true)] out LargeDeletion? large) => _decided.TryDequeue(out large);
+    public bool TryTake([NotNullWhen(true)] out LargeDeletion? large) => _evaluated.TryDequeue(out large);
 
     /// <summary>Queues a deletion for evaluation, or fails it if the queue is full or stopping.</summary>
     public void Add(PendingWrite write)
@@ -46,9 +46,9 @@ internal sealed class LargeDeletionQueue(Replica replica, int listedDeletions, A
         {
             write.Fail(new EtcdException(EtcdError.Stopped));
         }
-        else if (_undecided.Count < MaxUndecided)
+        else if (_unevaluated.Count < MaxUnevaluated)
         {
-            _undecided.Enqueue(write);
+            _unevaluated.Enqueue(write);
         }
         else
         {
@@ -57,34 +57,34 @@ internal sealed class LargeDeletionQueue(Replica replica, int listedDeletions, A
     }
 
     /// <summary>Starts evaluating queued deletions, up to the concurrency limit.</summary>
-    public void Decide()
+    public void Evaluate()
     {
-        if (_undecided.Count == 0 || !_room.IsCompleted)
+        if (_unevaluated.Count == 0 || !_space.IsCompleted)
         {
             return;
         }
 
-        var room = replica.WaitForRoom();
-        if (!room.IsCompleted)
+        var space = replica.WaitForSpace();
+        if (!space.IsCompleted)
         {
-            _room = DecideAfter(room);
+            _space = EvaluateAfter(space);
             return;
         }
 
-        while (_deciding.Count < MaxDeciding && _undecided.TryDequeue(out var write))
+        while (_evaluating.Count < MaxEvaluating && _unevaluated.TryDequeue(out var write))
         {
             var large = new LargeDeletion(write, replica.View(), listedDeletions);
-            _deciding.Add(large);
-            Decisions = Task.WhenAll(Decisions, Decide(large));
+            _evaluating.Add(large);
+            Evaluations = Task.WhenAll(Evaluations, Evaluate(large));
         }
     }
 
     /// <summary>Checks the deletions in progress against a committed batch.</summary>
     public void Note(BatchEvaluation written)
     {
-        if (_deciding.Count + _decided.Count > 0)
+        if (_evaluating.Count + _evaluated.Count > 0)
         {
-            foreach (var large in _deciding.Concat(_decided))
+            foreach (var large in _evaluating.Concat(_evaluated))
             {
                 large.Note(written);
             }
@@ -94,10 +94,10 @@ internal sealed class LargeDeletionQueue(Replica replica, int listedDeletions, A
     /// <summary>Checks the deletions in progress against the replica's history, for writes that did not pass through this grain.</summary>
     public void NoteAll()
     {
-        if (_deciding.Count + _decided.Count > 0)
+        if (_evaluating.Count + _evaluated.Count > 0)
         {
             using var now = replica.View();
-            foreach (var large in _deciding.Concat(_decided))
+            foreach (var large in _evaluating.Concat(_evaluated))
             {
                 large.Note(now);
             }
@@ -108,26 +108,26 @@ internal sealed class LargeDeletionQueue(Replica replica, int listedDeletions, A
     public void Stop()
     {
         _isStopping = true;
-        while (_undecided.TryDequeue(out var write))
+        while (_unevaluated.TryDequeue(out var write))
         {
             write.Fail(new EtcdException(EtcdError.Stopped));
         }
     }
 
-    private async Task DecideAfter(Task room)
+    private async Task EvaluateAfter(Task space)
     {
-        await room;
-        _room = Task.CompletedTask;
-        Decide();
+        await space;
+        _space = Task.CompletedTask;
+        Evaluate();
     }
 
-    private async Task Decide(LargeDeletion large)
+    private async Task Evaluate(LargeDeletion large)
     {
         // Always yields: this is called from the grain's pump, which must not be re-entered.
-        await large.Decide().ConfigureAwait(ConfigureAwaitOptions.ForceYielding | ConfigureAwaitOptions.ContinueOnCapturedContext);
-        _deciding.Remove(large);
-        _decided.Enqueue(large);
-        Decide();
-        whenDecided();
+        await large.Evaluate().ConfigureAwait(ConfigureAwaitOptions.ForceYielding | ConfigureAwaitOptions.ContinueOnCapturedContext);
+        _evaluating.Remove(large);
+        _evaluated.Enqueue(large);
+        Evaluate();
+        whenEvaluated();
     }
 }

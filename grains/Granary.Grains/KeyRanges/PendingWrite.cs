@@ -18,12 +18,12 @@ internal sealed class PendingWrite : IDisposable
     private readonly TaskCompletionSource<IMessage> _completion = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private readonly IMessage _request;
     private readonly Caller _caller;
-    private readonly AnswerShare? _share;
+    private readonly ResponseReservation? _reservation;
     private readonly KeyRangeMetrics _metrics;
     private readonly CancellationToken _cancellationToken;
     private readonly CancellationTokenRegistration _registration;
     private int _state;
-    private IMessage? _answer;
+    private IMessage? _response;
     private Exception? _error;
 
     /// <param name="request">The write request.</param>
@@ -32,12 +32,12 @@ internal sealed class PendingWrite : IDisposable
     /// <param name="trace">The request's trace context.</param>
     /// <param name="metrics">Counts the write if it is cancelled in the queue.</param>
     /// <param name="cancellationToken">A token that cancels the call.</param>
-    /// <param name="share">The reservation for a response that may be large. If the budget is exhausted, the write has no effect and fails with a
-    /// <see cref="NoRoomException"/>.</param>
+    /// <param name="reservation">The reservation for a response that may be large. If the budget is exhausted, the write has no effect and fails with a
+    /// <see cref="BudgetExhaustedException"/>.</param>
     public PendingWrite(
-        IMessage request, Caller caller, int sizeBytes, ActivityContext trace, KeyRangeMetrics metrics, CancellationToken cancellationToken, AnswerShare? share = null)
+        IMessage request, Caller caller, int sizeBytes, ActivityContext trace, KeyRangeMetrics metrics, CancellationToken cancellationToken, ResponseReservation? reservation = null)
     {
-        _share = share;
+        _reservation = reservation;
         _metrics = metrics;
         _request = request;
         _caller = caller ?? throw new ArgumentNullException(nameof(caller), "A write must specify its caller.");
@@ -68,15 +68,15 @@ internal sealed class PendingWrite : IDisposable
     /// <summary>
     /// Evaluates the request and keeps the result until the batch is committed. Returns false if it is too large for the batch.
     /// </summary>
-    public bool TryDecide(BatchEvaluation evaluation)
+    public bool TryEvaluate(BatchEvaluation evaluation)
     {
-        (_answer, _error) = (null, null);
-        evaluation.OnRead = _share?.NewCounter();
+        (_response, _error) = (null, null);
+        evaluation.OnRead = _reservation?.NewCounter();
         using var span = Tracing.GrainTrace.StartWork("evaluate", Trace);
         try
         {
-            _answer = evaluation.Write(_request, _caller, _cancellationToken);
-            _share?.EndReading();
+            _response = evaluation.Write(_request, _caller, _cancellationToken);
+            _reservation?.EndReading();
         }
         catch (LargeDeletionException)
         {
@@ -92,11 +92,11 @@ internal sealed class PendingWrite : IDisposable
     }
 
     /// <summary>Completes the caller's task with the result of the evaluation.</summary>
-    public void Answer()
+    public void Respond()
     {
-        if (_answer is not null)
+        if (_response is not null)
         {
-            _completion.TrySetResult(_answer);
+            _completion.TrySetResult(_response);
         }
         else if (_error is OperationCanceledException)
         {

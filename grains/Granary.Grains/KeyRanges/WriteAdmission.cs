@@ -12,7 +12,7 @@ internal static class WriteAdmission
     public static async ValueTask Admit(this ICommitLog log, IMessage request, CancellationToken cancellationToken)
     {
         // Even a write that changes nothing reports on the current state.
-        await log.Prove(cancellationToken);
+        await log.ConfirmLeadership(cancellationToken);
 
         // The disk may fill up before the quota is reached, also with other programs' files. Deletions and compactions are still admitted.
         EtcdException.ThrowIf(log.Shortage is not null && AlarmRules.TakesSpace(request) ? EtcdError.NoSpace : null);

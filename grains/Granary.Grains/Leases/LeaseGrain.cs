@@ -37,7 +37,7 @@ internal sealed partial class LeaseGrain(
     private static readonly TimeSpan LongestCutOff = TimeSpan.FromSeconds(ShortestTtlSeconds);
 
     // If the log stalls for longer than a call waits, a lease may be granted without this grain being notified.
-    private static readonly TimeSpan UnansweredPatience = TimeSpan.FromMinutes(10);
+    private static readonly TimeSpan UnresponsiveTimeout = TimeSpan.FromMinutes(10);
 
     private readonly LeaseTimers _timers = new(time, metrics);
 
@@ -49,7 +49,7 @@ internal sealed partial class LeaseGrain(
     private int _slot;
 
     // When a grant last ended with an unknown outcome, and the applied index at that time.
-    private (long At, long AppliedIndex)? _unanswered;
+    private (long At, long AppliedIndex)? _unresponsive;
 
     public override Task OnActivateAsync(CancellationToken cancellationToken)
     {
@@ -156,7 +156,7 @@ internal sealed partial class LeaseGrain(
     /// </summary>
     private async ValueTask MustLead(CancellationToken cancellationToken)
     {
-        await log.Prove(cancellationToken);
+        await log.ConfirmLeadership(cancellationToken);
         EtcdException.ThrowIf(IsOfLeader ? null : EtcdError.LeaderChanged);
     }
 
@@ -186,7 +186,7 @@ internal sealed partial class LeaseGrain(
         }
         catch (Exception exception) when (exception is not EtcdException { OutcomeUnknown: false })
         {
-            _unanswered = (time.GetTimestamp(), replica.State.AppliedIndex);
+            _unresponsive = (time.GetTimestamp(), replica.State.AppliedIndex);
             throw;
         }
 
@@ -248,10 +248,10 @@ internal sealed partial class LeaseGrain(
                 cutOff = null;
             }
 
-            TellOfPauses();
-            if (_unanswered is { } grant && time.GetElapsedTime(grant.At) > UnansweredPatience && replica.State.AppliedIndex > grant.AppliedIndex)
+            ReportPauses();
+            if (_unresponsive is { } grant && time.GetElapsedTime(grant.At) > UnresponsiveTimeout && replica.State.AppliedIndex > grant.AppliedIndex)
             {
-                _unanswered = null;
+                _unresponsive = null;
                 TrackAll();
             }
 
@@ -273,7 +273,7 @@ internal sealed partial class LeaseGrain(
     private ConfiguredTaskAwaitable Rest() => Task.Delay(LongestWait, time, _deactivating.Token).ConfigureAwait(
         ConfigureAwaitOptions.SuppressThrowing | ConfigureAwaitOptions.ContinueOnCapturedContext);
 
-    private void TellOfPauses()
+    private void ReportPauses()
     {
         _timers.Look();
         if (_timers.Paused - _toldPaused is var paused && paused > TimeSpan.Zero && _timers.Count > 0)
@@ -314,7 +314,7 @@ internal sealed partial class LeaseGrain(
                 }
 
                 await Rest();
-                _timers.GiveBack(lease);
+                _timers.Release(lease);
             }
         }
     }

@@ -12,7 +12,7 @@ internal sealed class LeaseTimers(TimeProvider time, LeaseMetrics metrics)
     public static readonly TimeSpan LongestUnseen = TimeSpan.FromSeconds(1);
 
     // This many removed leases may stay in the heap, regardless of the number of live ones.
-    private const int MostGone = 1000;
+    private const int MaxGone = 1000;
 
     private readonly Dictionary<long, Lease> _leases = [];
 
@@ -71,7 +71,7 @@ internal sealed class LeaseTimers(TimeProvider time, LeaseMetrics metrics)
             _leases.Remove(lease.Id);
             lease.IsGone = true;
             metrics.Live.Add(-1);
-            if (_queue.Count > 2 * (_leases.Count + MostGone))
+            if (_queue.Count > 2 * (_leases.Count + MaxGone))
             {
                 // Otherwise leases that were revoked early would stay in the heap until their deadlines.
                 var left = _queue.UnorderedItems.Where(static entry => !entry.Element.IsGone).ToArray();
@@ -125,7 +125,7 @@ internal sealed class LeaseTimers(TimeProvider time, LeaseMetrics metrics)
     }
 
     /// <summary>Requeues an expired lease that could not be revoked.</summary>
-    public void GiveBack(Lease lease) => _queue.Enqueue(lease, lease.Deadline);
+    public void Release(Lease lease) => _queue.Enqueue(lease, lease.Deadline);
 
     /// <summary>The time until the next lease may expire.</summary>
     public TimeSpan? UntilNext() =>

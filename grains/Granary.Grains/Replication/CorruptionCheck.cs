@@ -15,7 +15,7 @@ internal sealed partial class CorruptionCheck(
     ReplicaComparison comparison, ICommitLog log, ILeadership leadership, CorruptionCheckOptions options, ILogger<CorruptionCheck> logger) : BackgroundService
 {
     // Below the timeout of a call between silos.
-    private static readonly TimeSpan Patience = TimeSpan.FromMinutes(9);
+    private static readonly TimeSpan WaitTimeout = TimeSpan.FromMinutes(9);
 
     protected override async Task ExecuteAsync(CancellationToken stoppingToken)
     {
@@ -38,7 +38,7 @@ internal sealed partial class CorruptionCheck(
 
     private async Task Compare(CancellationToken stoppingToken)
     {
-        var (revision, differing) = await comparison.Differing(Patience, stoppingToken);
+        var (revision, differing) = await comparison.Differing(WaitTimeout, stoppingToken);
         foreach (var member in differing)
         {
             Log.Differs(logger, member, revision);

@@ -12,21 +12,21 @@ public sealed partial class ReplicaComparison(
     /// <summary>
     /// Returns the members whose replica differs from the majority at this silo's revision. A member that does not respond is not compared.
     /// </summary>
-    /// <param name="patience">How long each member may take to hash its replica.</param>
+    /// <param name="timeout">How long each member may take to hash its replica.</param>
     /// <param name="cancellationToken">A token that cancels the comparison.</param>
-    public async Task<(long Revision, IReadOnlyList<ulong> Members)> Differing(TimeSpan patience, CancellationToken cancellationToken)
+    public async Task<(long Revision, IReadOnlyList<ulong> Members)> Differing(TimeSpan timeout, CancellationToken cancellationToken)
     {
         var revision = replica.State.Revision;
         var leader = leadership.Leader is { IsOwn: false, Silo: var silo } ? silo : silos.SiloAddress.ToParsableString();
         var asked = silos.GetApproximateSiloStatuses(onlyActive: true).Keys
             .Select(static address => address.ToParsableString())
             .OrderBy(address => address != leader)
-            .Select(address => replicas.Ask(address, (replica, token) => replica.HashAt(revision, token), patience, cancellationToken));
-        var answers = await Task.WhenAll(asked);
-        var hashes = answers.OfType<ReplicaHash>().ToList();
-        if (hashes.Count < answers.Length)
+            .Select(address => replicas.Ask(address, (replica, token) => replica.HashAt(revision, token), timeout, cancellationToken));
+        var responses = await Task.WhenAll(asked);
+        var hashes = responses.OfType<ReplicaHash>().ToList();
+        if (hashes.Count < responses.Length)
         {
-            Log.Missing(logger, answers.Length - hashes.Count, answers.Length, revision);
+            Log.Missing(logger, responses.Length - hashes.Count, responses.Length, revision);
         }
 
         return (revision, hashes.Count > 1 ? [.. Differing(hashes).Select(static hash => hash.MemberId)] : []);

@@ -16,7 +16,7 @@ internal sealed class ReplicaGrain(Replica replica, ILeadership leadership, ICom
 
     public async ValueTask<ReplicaHash?> HashAt(long revision, CancellationToken cancellationToken)
     {
-        await leadership.CaughtRevision(revision, cancellationToken);
+        await leadership.WaitForRevision(revision, cancellationToken);
         using var view = replica.View();
         return leadership.MemberId == 0 || revision < view.CompactedRevision
             ? null

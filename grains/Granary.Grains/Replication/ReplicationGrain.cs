@@ -14,7 +14,7 @@ internal sealed class ReplicationGrain(Replica replica, ICommitLog log, IReplica
 {
     public async ValueTask<long> ReadIndex(CancellationToken cancellationToken)
     {
-        await log.Prove(cancellationToken);
+        await log.ConfirmLeadership(cancellationToken);
         return replica.State.AppliedIndex;
     }
 

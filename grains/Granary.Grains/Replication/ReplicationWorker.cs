@@ -16,7 +16,7 @@ internal sealed partial class ReplicationWorker(IGrainFactory grains, ILeadershi
     private static readonly TimeSpan PauseAfterFailure = TimeSpan.FromMilliseconds(50);
 
     // The leader responds within a fraction of a second, whether or not it has new records.
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan WaitTimeout = TimeSpan.FromSeconds(5);
 
     protected override async Task ExecuteAsync(CancellationToken stoppingToken)
     {
@@ -51,8 +51,8 @@ internal sealed partial class ReplicationWorker(IGrainFactory grains, ILeadershi
     {
         using var ended = CancellationTokenSource.CreateLinkedTokenSource(stoppingToken, leader.Over);
         var after = replication.AppliedIndex;
-        var answer = await grains.GetGrain<IReplicationGrain>(KeyRangeGrainKey.OfKeyspace(leader.Term)).Records(after, ended.Token).AsTask().WaitAsync(Patience, ended.Token);
-        return replication.Take(leader, after + 1, answer.Records);
+        var response = await grains.GetGrain<IReplicationGrain>(KeyRangeGrainKey.OfKeyspace(leader.Term)).Records(after, ended.Token).AsTask().WaitAsync(WaitTimeout, ended.Token);
+        return replication.Take(leader, after + 1, response.Records);
     }
 
     private static partial class Log

@@ -20,7 +20,7 @@ internal sealed class CatchUpPass(int maxChanges)
     private readonly List<Part> _parts = [];
 
     // The same for all watchers of the pass. Copied, because the hub may drop the first watcher while the pass runs.
-    private bool _isOwed;
+    private bool _pinsHistory;
 
     public IReadOnlyList<Part> Parts => _parts;
 
@@ -36,12 +36,12 @@ internal sealed class CatchUpPass(int maxChanges)
     /// <summary>Adds a watcher if this pass covers its position. Returns false otherwise.</summary>
     public bool TryAdd(Watcher watcher)
     {
-        if (!IsEmpty && (watcher.Place.IsBefore(First.Place) || watcher.Next > First.Next + maxChanges || watcher.IsOwed != _isOwed))
+        if (!IsEmpty && (watcher.Place.IsBefore(First.Place) || watcher.Next > First.Next + maxChanges || watcher.PinsHistory != _pinsHistory))
         {
             return false;
         }
 
-        _isOwed = watcher.IsOwed;
+        _pinsHistory = watcher.PinsHistory;
         _parts.Add(new Part(watcher));
         return true;
     }
@@ -49,14 +49,14 @@ internal sealed class CatchUpPass(int maxChanges)
     /// <summary>Scans history. It reads no mutable state of the hub.</summary>
     /// <param name="replica">The replica whose history is read.</param>
     /// <param name="hold">Tracks the compacted history that is still pinned for pending catch-ups.</param>
-    public void Run(Replica replica, HistoryHold hold)
+    public void Run(Replica replica, HistoryPin hold)
     {
         using var view = replica.View();
         CompactedRevision = view.CompactedRevision;
 
         // Checked after opening the view: history that is still kept now is in the view.
         var next = _parts[0].Place.Revision;
-        var readable = _isOwed && hold.IsKept(next) ? Math.Min(next - 1, view.CompactedRevision) : view.CompactedRevision;
+        var readable = _pinsHistory && hold.IsKept(next) ? Math.Min(next - 1, view.CompactedRevision) : view.CompactedRevision;
         var index = new KeyRangeIndex<List<Part>>();
         EventPlace? from = null;
         foreach (var part in _parts)

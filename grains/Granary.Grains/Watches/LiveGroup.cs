@@ -131,7 +131,7 @@ internal sealed class LiveGroup(Action<Watcher, long> fallBehind, WatchMetrics m
     {
         response.WatchId = watcher.Id;
         response.Header = new ResponseHeader { Revision = commit.Revision };
-        if (watcher.Stream.Outlet.TryOffer(new OutgoingResponse(response, size, watcher.MayFragment, commit.TraceParent)))
+        if (watcher.Stream.SendBuffer.TryOffer(new OutgoingResponse(response, size, watcher.MayFragment, commit.TraceParent)))
         {
             watcher.IsQuiet = false;
             metrics.Events.Add(response.Events.Count);

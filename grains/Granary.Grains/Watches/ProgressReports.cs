@@ -20,18 +20,18 @@ internal sealed class ProgressReports(IReadOnlyDictionary<long, WatchStream> str
     public void Tell(long stream, long revision, bool ofStream, long position)
     {
         var progress = new Due(stream, revision, ofStream);
-        if (!TryTell(progress, position))
+        if (!TryNotify(progress, position))
         {
             _due.Add(progress);
         }
     }
 
     /// <summary>Sends the notifications that were waiting for the live group to reach this position.</summary>
-    public void TellDue(long position)
+    public void NotifyDue(long position)
     {
         for (var i = 0; i < _due.Count;)
         {
-            if (TryTell(_due[i], position))
+            if (TryNotify(_due[i], position))
             {
                 _due.RemoveAt(i);
             }
@@ -42,7 +42,7 @@ internal sealed class ProgressReports(IReadOnlyDictionary<long, WatchStream> str
         }
     }
 
-    private bool TryTell(Due progress, long position)
+    private bool TryNotify(Due progress, long position)
     {
         if (position < progress.Revision)
         {
@@ -64,7 +64,7 @@ internal sealed class ProgressReports(IReadOnlyDictionary<long, WatchStream> str
             return true;
         }
 
-        if (stream.Outlet.WaitingCount > 0)
+        if (stream.SendBuffer.WaitingCount > 0)
         {
             // The client is not reading, or a response is just being sent. More would pile up, and the next notification serves as well.
             return true;

@@ -32,7 +32,7 @@ namespace Granary.Grains.Watches;
 /// <para>
 /// A watcher whose next revision has been compacted is canceled. The exception is a watcher that lags through no fault of its client: the
 /// stream had a gap, a commit was too large to carry its events, or another watcher's fragments blocked the send buffer. The code calls
-/// such a watcher "owed". <c>HistoryHold</c> pins its history for as long as such watchers make progress.
+/// such a watcher "owed". <c>HistoryPin</c> pins its history for as long as such watchers make progress.
 /// </para>
 /// </remarks>
 internal sealed class WatchHub
@@ -50,7 +50,7 @@ internal sealed class WatchHub
     private readonly ProgressReports _progress;
 
     // The watchers whose pending catch-up pins history.
-    private readonly HashSet<Watcher> _owed = [];
+    private readonly HashSet<Watcher> _pinned = [];
 
     private readonly int _changesPerPass;
     private readonly WatchMetrics _metrics;
@@ -71,9 +71,9 @@ internal sealed class WatchHub
     public long Position { get; private set; }
 
     /// <summary>Creates a watcher. It starts after <paramref name="storeRevision"/> unless the request specifies a revision.</summary>
-    public void Create(long number, WatchOutlet outlet, WatchCreateRequest request, long storeRevision)
+    public void Create(long number, WatchSendBuffer sendBuffer, WatchCreateRequest request, long storeRevision)
     {
-        var stream = Stream(number, outlet);
+        var stream = Stream(number, sendBuffer);
         var keys = KeysOf(request);
         long? id = null;
         var refusal = request.StartRevision < 0 ? EtcdError.Compacted.Text
@@ -98,7 +98,7 @@ internal sealed class WatchHub
     public static KeyRange KeysOf(WatchCreateRequest request) => new(request.Key.IsEmpty ? EmptyKeyMeans : request.Key, request.RangeEnd);
 
     /// <summary>Replies that a watcher was not created, and why.</summary>
-    public void Refuse(long number, WatchOutlet outlet, string reason, long storeRevision) => Refuse(Stream(number, outlet), reason, storeRevision);
+    public void Refuse(long number, WatchSendBuffer sendBuffer, string reason, long storeRevision) => Refuse(Stream(number, sendBuffer), reason, storeRevision);
 
     /// <summary>Cancels a watcher at the client's request. There is no response if the watcher does not exist.</summary>
     public void Cancel(long number, long id, long storeRevision)
@@ -162,7 +162,7 @@ internal sealed class WatchHub
         }
 
         Position = commit.Revision;
-        _progress.TellDue(Position);
+        _progress.NotifyDue(Position);
     }
 
     /// <summary>Catches up all watchers from history, because the commit stream has stalled.</summary>
@@ -171,7 +171,7 @@ internal sealed class WatchHub
         _metrics.Gaps.Add(storeRevision - Position);
         LeaveGapTo(storeRevision + 1);
         Position = storeRevision;
-        _progress.TellDue(Position);
+        _progress.NotifyDue(Position);
     }
 
     /// <summary>Returns the next catch-up pass, or null if no lagging watcher has capacity in its send buffer.</summary>
@@ -188,7 +188,7 @@ internal sealed class WatchHub
                 continue;
             }
 
-            if (!watcher.Stream.Outlet.HasRoom(watcher.Id))
+            if (!watcher.Stream.SendBuffer.HasSpace(watcher.Id))
             {
                 Move(watcher, WatcherState.Stalled);
             }
@@ -220,7 +220,7 @@ internal sealed class WatchHub
 
             if (part.Response is { } response)
             {
-                if (!watcher.Stream.Outlet.TryOffer(new OutgoingResponse(response, part.SizeBytes, watcher.MayFragment)))
+                if (!watcher.Stream.SendBuffer.TryOffer(new OutgoingResponse(response, part.SizeBytes, watcher.MayFragment)))
                 {
                     Move(watcher, WatcherState.Stalled);
                     continue;
@@ -237,7 +237,7 @@ internal sealed class WatchHub
                 watcher.IsInFragments = response.Fragment;
             }
 
-            OwedSteps += watcher.IsOwed && watcher.Place != part.Place ? 1 : 0;
+            PendingSteps += watcher.PinsHistory && watcher.Place != part.Place ? 1 : 0;
             watcher.Place = part.Place;
             JoinOrWait(watcher);
         }
@@ -253,19 +253,19 @@ internal sealed class WatchHub
     }
 
     /// <summary>The number of watchers whose pending catch-up pins history.</summary>
-    public int OwedCount => _owed.Count;
+    public int PendingCount => _pinned.Count;
 
     /// <summary>Increases whenever a watcher that pins history makes progress, or a watcher starts to pin it.</summary>
-    public long OwedSteps { get; private set; }
+    public long PendingSteps { get; private set; }
 
     /// <summary>The oldest revision that a pending catch-up pins, or null if there is none.</summary>
-    public long? OwedRevision() => _owed.Count == 0 ? null : _owed.Min(static watcher => watcher.Next);
+    public long? PinnedRevision() => _pinned.Count == 0 ? null : _pinned.Min(static watcher => watcher.Next);
 
-    private WatchStream Stream(long number, WatchOutlet outlet)
+    private WatchStream Stream(long number, WatchSendBuffer sendBuffer)
     {
         if (!_streams.TryGetValue(number, out var stream))
         {
-            _streams.Add(number, stream = new WatchStream(outlet));
+            _streams.Add(number, stream = new WatchStream(sendBuffer));
         }
 
         return stream;
@@ -304,10 +304,10 @@ internal sealed class WatchHub
             _live.Join(watcher);
         }
 
-        if (watcher.IsOwed && state is WatcherState.Synced or WatcherState.Gone)
+        if (watcher.PinsHistory && state is WatcherState.Synced or WatcherState.Gone)
         {
-            watcher.IsOwed = false;
-            _owed.Remove(watcher);
+            watcher.PinsHistory = false;
+            _pinned.Remove(watcher);
         }
     }
 
@@ -346,7 +346,7 @@ internal sealed class WatchHub
         if (watcher.IsInFragments)
         {
             watcher.IsInFragments = false;
-            watcher.Stream.Outlet.EndFragments();
+            watcher.Stream.SendBuffer.EndFragments();
             Resume(watcher.Stream);
         }
 
@@ -362,10 +362,10 @@ internal sealed class WatchHub
 
     private void FallBehind(Watcher watcher, long next)
     {
-        if (watcher.Stream.Outlet.IsInFragmentsOfOther(watcher.Id))
+        if (watcher.Stream.SendBuffer.IsInFragmentsOfOther(watcher.Id))
         {
             // Another watcher's fragments block the buffer; the client itself may not be slow.
-            NoteOwed(watcher, next);
+            UpdatePin(watcher, next);
         }
 
         watcher.Place = new EventPlace(next);
@@ -397,17 +397,17 @@ internal sealed class WatchHub
     /// <summary>Moves a watcher out of the live group through no fault of its client, and pins the history that it needs.</summary>
     private void Owe(Watcher watcher, long next)
     {
-        NoteOwed(watcher, next);
+        UpdatePin(watcher, next);
         Move(watcher, WatcherState.Unsynced);
         _behind.Enqueue(watcher);
     }
 
-    private void NoteOwed(Watcher watcher, long next)
+    private void UpdatePin(Watcher watcher, long next)
     {
         watcher.Place = new EventPlace(next);
-        watcher.IsOwed = true;
-        _owed.Add(watcher);
-        OwedSteps++;
+        watcher.PinsHistory = true;
+        _pinned.Add(watcher);
+        PendingSteps++;
     }
 
     private void LeaveGapTo(long revision)

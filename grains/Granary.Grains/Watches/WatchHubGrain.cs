@@ -19,7 +19,7 @@ internal sealed partial class WatchHubGrain(
     Replica replica,
     ILeadership leadership,
     WatchStreams streams,
-    HistoryHold hold,
+    HistoryPin hold,
     WatchDemand demand,
     ILocalSiloDetails silo,
     WatchMetrics metrics,
@@ -58,9 +58,9 @@ internal sealed partial class WatchHubGrain(
     public override async Task OnDeactivateAsync(DeactivationReason reason, CancellationToken cancellationToken)
     {
         // Only this activation knows the streams' watchers. Clients reconnect and resume from their last revision.
-        foreach (var outlet in streams.Outlets)
+        foreach (var sendBuffer in streams.SendBuffers)
         {
-            outlet.Fail(new EtcdException(EtcdError.Stopped));
+            sendBuffer.Fail(new EtcdException(EtcdError.Stopped));
         }
 
         _isDeactivated = true;
@@ -76,9 +76,9 @@ internal sealed partial class WatchHubGrain(
             return Refuse(stream, WatchAccess.Reason(error));
         }
 
-        if (streams.Outlet(stream) is { } outlet)
+        if (streams.SendBuffer(stream) is { } sendBuffer)
         {
-            _hub.Create(stream, outlet, request, state.Revision);
+            _hub.Create(stream, sendBuffer, request, state.Revision);
             CatchUpIfIdle();
         }
 
@@ -87,9 +87,9 @@ internal sealed partial class WatchHubGrain(
 
     public ValueTask Refuse(long stream, string reason)
     {
-        if (streams.Outlet(stream) is { } outlet)
+        if (streams.SendBuffer(stream) is { } sendBuffer)
         {
-            _hub.Refuse(stream, outlet, reason, replica.State.Revision);
+            _hub.Refuse(stream, sendBuffer, reason, replica.State.Revision);
         }
 
         return default;
@@ -148,7 +148,7 @@ internal sealed partial class WatchHubGrain(
     private void NotePosition()
     {
         streams.NoteDelivered(_hub.Position);
-        hold.Note(_hub.Position, _hub.OwedRevision(), _hub.OwedSteps);
+        hold.Note(_hub.Position, _hub.PinnedRevision(), _hub.PendingSteps);
     }
 
     private void CatchUpIfIdle()
@@ -201,12 +201,12 @@ internal sealed partial class WatchHubGrain(
 
     private void CheckLeader()
     {
-        _checksWithoutLeader = leadership.IsHeard ? 0 : _checksWithoutLeader + 1;
+        _checksWithoutLeader = leadership.IsLeaderAlive ? 0 : _checksWithoutLeader + 1;
         if (_checksWithoutLeader >= ChecksWithoutLeader)
         {
-            foreach (var outlet in streams.Outlets.Where(static outlet => outlet.RequiresLeader))
+            foreach (var sendBuffer in streams.SendBuffers.Where(static sendBuffer => sendBuffer.RequiresLeader))
             {
-                outlet.Fail(new EtcdException(EtcdError.NoLeader));
+                sendBuffer.Fail(new EtcdException(EtcdError.NoLeader));
             }
         }
     }

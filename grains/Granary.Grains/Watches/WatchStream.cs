@@ -3,14 +3,14 @@ using Granary.Protos;
 namespace Granary.Grains.Watches;
 
 /// <summary>The watchers of one RPC. IDs are assigned from 0 and never reused, unless the client chooses them.</summary>
-internal sealed class WatchStream(WatchOutlet outlet)
+internal sealed class WatchStream(WatchSendBuffer sendBuffer)
 {
     /// <summary>The id in a response that is about no watcher, or about all.</summary>
     public const long NoWatcher = -1;
 
     private long _nextId;
 
-    public WatchOutlet Outlet => outlet;
+    public WatchSendBuffer SendBuffer => sendBuffer;
 
     public Dictionary<long, Watcher> Watchers { get; } = [];
 
@@ -37,6 +37,6 @@ internal sealed class WatchStream(WatchOutlet outlet)
     public void Reply(WatchResponse response, long revision)
     {
         response.Header = new ResponseHeader { Revision = revision };
-        Outlet.Add(new OutgoingResponse(response, EventSize.OfReply));
+        SendBuffer.Add(new OutgoingResponse(response, EventSize.OfReply));
     }
 }

@@ -7,30 +7,30 @@ namespace Granary.Grains.Watches;
 /// </summary>
 public sealed class WatchStreams(WatchMetrics metrics)
 {
-    private readonly ConcurrentDictionary<long, WatchOutlet> _outlets = new();
+    private readonly ConcurrentDictionary<long, WatchSendBuffer> _sendBuffers = new();
     private long _last;
     private long _delivered;
 
-    public int Count => _outlets.Count;
+    public int Count => _sendBuffers.Count;
 
     /// <summary>The last revision that the hub has delivered; 0 while there is no hub.</summary>
     public long DeliveredRevision => Volatile.Read(ref _delivered);
 
     /// <summary>Responses that wait for their clients.</summary>
-    public long WaitingResponses => _outlets.Values.Sum(static outlet => (long)outlet.WaitingCount);
+    public long WaitingResponses => _sendBuffers.Values.Sum(static sendBuffer => (long)sendBuffer.WaitingCount);
 
     /// <summary>Opens a stream and returns its number.</summary>
-    public long Open(WatchOutlet outlet)
+    public long Open(WatchSendBuffer sendBuffer)
     {
         var stream = Interlocked.Increment(ref _last);
-        _outlets[stream] = outlet;
+        _sendBuffers[stream] = sendBuffer;
         metrics.Streams.Add(1);
         return stream;
     }
 
     public void Close(long stream)
     {
-        if (_outlets.TryRemove(stream, out _))
+        if (_sendBuffers.TryRemove(stream, out _))
         {
             metrics.Streams.Add(-1);
         }
@@ -38,7 +38,7 @@ public sealed class WatchStreams(WatchMetrics metrics)
 
     internal void NoteDelivered(long revision) => Volatile.Write(ref _delivered, revision);
 
-    internal WatchOutlet? Outlet(long stream) => _outlets.GetValueOrDefault(stream);
+    internal WatchSendBuffer? SendBuffer(long stream) => _sendBuffers.GetValueOrDefault(stream);
 
-    internal IEnumerable<WatchOutlet> Outlets => _outlets.Values;
+    internal IEnumerable<WatchSendBuffer> SendBuffers => _sendBuffers.Values;
 }

@@ -52,7 +52,7 @@ internal sealed class Watcher
     /// Whether the watcher lags through no fault of its client, for example because a commit was too large to deliver or was skipped. Its pending
     /// catch-up then pins history.
     /// </summary>
-    public bool IsOwed { get; set; }
+    public bool PinsHistory { get; set; }
 
     /// <summary>Whether part of the revision <see cref="Next"/> has been delivered as a fragment.</summary>
     public bool IsInFragments { get; set; }

@@ -23,7 +23,7 @@ public sealed partial class CommitLog : ICommitLog, IDisposable
     private readonly Replica _replica;
     private readonly ILogger _logger;
     private readonly Thread _thread;
-    private readonly LogRoom _room;
+    private readonly LogCapacity _space;
     private readonly GroupCommit _groups;
     private readonly CancellationTokenRegistration _ownLoss;
     private readonly WaitingRecords _waiting;
@@ -42,10 +42,10 @@ public sealed partial class CommitLog : ICommitLog, IDisposable
         _metrics = options.Metrics;
         _waiting = new WaitingRecords(_metrics);
         _replicaFlush = new ReplicaFlush(records, replica, options.MaxReplayBytes, logger);
-        _room = new LogRoom(records, _replicaFlush, options.Room, logger);
-        _groups = new GroupCommit(records, replica, _replicaFlush, _room, options, logger);
+        _space = new LogCapacity(records, _replicaFlush, options.Room, logger);
+        _groups = new GroupCommit(records, replica, _replicaFlush, _space, options, logger);
         _flushesAtClose = options.FlushesAtClose;
-        replica.WhenFull = WaitForRoom;
+        replica.WhenFull = WaitForSpace;
         _thread = new Thread(Run) { IsBackground = true, Name = "granary commit log" };
         _thread.Start();
         _ownLoss = records.Lost.UnsafeRegister(static log => ((CommitLog)log!)._waiting.Wake(), this);
@@ -59,9 +59,9 @@ public sealed partial class CommitLog : ICommitLog, IDisposable
 
     public bool IsLeading => _failure is null && _records.IsLeading;
 
-    public ValueTask Prove(CancellationToken cancellationToken) => _records.Prove(cancellationToken);
+    public ValueTask ConfirmLeadership(CancellationToken cancellationToken) => _records.ConfirmLeadership(cancellationToken);
 
-    public string? Shortage => _room.Shortage;
+    public string? Shortage => _space.Shortage;
 
     /// <summary>Takes over a log whose records have all been applied to the replica, and starts a new term in it.</summary>
     /// <exception cref="LogFullException">There is no disk space for the record that starts the term.</exception>
@@ -86,9 +86,9 @@ public sealed partial class CommitLog : ICommitLog, IDisposable
 
     public Task SetAlarm(AlarmRecord alarm, Caller caller) => AppendAsIs(alarm, caller);
 
-    public Task ChangeAuth(Func<AuthState, AuthChange?> decide)
+    public Task ChangeAuth(Func<AuthState, AuthChange?> evaluate)
     {
-        var pending = new PendingAuthChange(decide);
+        var pending = new PendingAuthChange(evaluate);
         _waiting.Add(pending);
         return pending.Completion.Task;
     }
@@ -148,13 +148,13 @@ public sealed partial class CommitLog : ICommitLog, IDisposable
     private bool IsLost => _records.Lost.IsCancellationRequested && _failure is null;
 
     // How long the log's thread waits when there is nothing to write.
-    private TimeSpan Patience() => CanApplyDeferred || IsLost ? TimeSpan.Zero : _room.IsSought ? ShortageCheckInterval : Timeout.InfiniteTimeSpan;
+    private TimeSpan WaitTimeout() => CanApplyDeferred || IsLost ? TimeSpan.Zero : _space.IsSought ? ShortageCheckInterval : Timeout.InfiniteTimeSpan;
 
     private void Run()
     {
         var group = new List<PendingRecord>();
         var looked = Stopwatch.GetTimestamp();
-        while (_waiting.Take(ref group, Patience))
+        while (_waiting.Take(ref group, WaitTimeout))
         {
             try
             {
@@ -177,10 +177,10 @@ public sealed partial class CommitLog : ICommitLog, IDisposable
                     _replicaFlush.Note(1);
                 }
 
-                if (_room.IsSought && Stopwatch.GetElapsedTime(looked) >= ShortageCheckInterval)
+                if (_space.IsSought && Stopwatch.GetElapsedTime(looked) >= ShortageCheckInterval)
                 {
                     looked = Stopwatch.GetTimestamp();
-                    _room.Look();
+                    _space.Look();
                 }
             }
             catch (Exception exception)
@@ -198,9 +198,9 @@ public sealed partial class CommitLog : ICommitLog, IDisposable
     /// apply is retried repeatedly. The store itself checks for disk space every few seconds.
     /// </summary>
     /// <returns>Whether to retry.</returns>
-    private bool WaitForRoom(StoreFullException exception)
+    private bool WaitForSpace(StoreFullException exception)
     {
-        _room.Lacks(exception);
+        _space.Lacks(exception);
         var goesOn = _waiting.WaitFor(FullStoreRetryInterval);
         _waiting.Refuse(goesOn ? EtcdError.NoSpace : EtcdError.Stopped);
         return goesOn;

@@ -19,7 +19,7 @@ public sealed partial class Follower(Replica replica, ILogger logger, Cancellati
     private readonly Lock _gate = new();
     private readonly Lock _waiting = new();
     private readonly List<(Func<ReplicaState, bool> IsReached, TaskCompletionSource Reached)> _waiters = [];
-    private Replaying? _replay;
+    private RecordReplay? _replay;
     private long _takenBytes;
 
     /// <summary>The index of the last visible record.</summary>
@@ -44,7 +44,7 @@ public sealed partial class Follower(Replica replica, ILogger logger, Cancellati
 
                 return !stopping.WaitHandle.WaitOne(FullStoreRetryInterval);
             };
-            _replay = new Replaying(replica);
+            _replay = new RecordReplay(replica);
         }
     }
 
@@ -77,7 +77,7 @@ public sealed partial class Follower(Replica replica, ILogger logger, Cancellati
             _replay.Publish();
         }
 
-        TellWaiters();
+        NotifyWaiters();
         return true;
     }
 
@@ -103,11 +103,11 @@ public sealed partial class Follower(Replica replica, ILogger logger, Cancellati
             }
         }
 
-        TellWaiters();
+        NotifyWaiters();
     }
 
     /// <summary>Runs one cleanup step for bulk deletions. Returns false if there is nothing to clean up, or no disk space for it.</summary>
-    public bool Tidy()
+    public bool CleanUp()
     {
         lock (_gate)
         {
@@ -154,13 +154,13 @@ public sealed partial class Follower(Replica replica, ILogger logger, Cancellati
         }
     }
 
-    private void Apply(Replaying replay, long index, ReadOnlySpan<byte> record)
+    private void Apply(RecordReplay replay, long index, ReadOnlySpan<byte> record)
     {
         replay.Apply(index, record);
         Interlocked.Add(ref _takenBytes, record.Length);
     }
 
-    private void TellWaiters()
+    private void NotifyWaiters()
     {
         lock (_waiting)
         {

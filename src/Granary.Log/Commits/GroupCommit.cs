@@ -21,20 +21,20 @@ internal sealed partial class GroupCommit
     private readonly IRecordLog _records;
     private readonly Replica _replica;
     private readonly ReplicaFlush _replicaFlush;
-    private readonly LogRoom _room;
+    private readonly LogCapacity _space;
     private readonly CommitLogMetrics _metrics;
     private readonly ByteWriter _encoded = new();
     private readonly Sequencer _sequencer;
 
     /// <summary>Takes over a log whose records have all been applied to the replica, and starts a new term in it.</summary>
-    public GroupCommit(IRecordLog records, Replica replica, ReplicaFlush replicaFlush, LogRoom room, CommitLogOptions options, ILogger logger)
+    public GroupCommit(IRecordLog records, Replica replica, ReplicaFlush replicaFlush, LogCapacity space, CommitLogOptions options, ILogger logger)
     {
         _slowThreshold = options.SlowThreshold;
         _logger = logger;
         _records = records;
         _replica = replica;
         _replicaFlush = replicaFlush;
-        _room = room;
+        _space = space;
         _metrics = options.Metrics;
         BeginTerm(options);
         _sequencer = new Sequencer(replica.State);
@@ -61,7 +61,7 @@ internal sealed partial class GroupCommit
         _metrics.Flush.Record(Stopwatch.GetElapsedTime(start, flushed).TotalSeconds);
         _metrics.GroupCommits.Record(commits);
         _metrics.Bytes.Add(bytes);
-        _room.Suffices();
+        _space.Suffices();
 
         Apply(group, span);
         _metrics.Apply.Record(Stopwatch.GetElapsedTime(flushed).TotalSeconds);
@@ -83,7 +83,7 @@ internal sealed partial class GroupCommit
             }
         }
 
-        if (_replicaFlush.IsDue || _room.Disk != DiskRoom.Writes)
+        if (_replicaFlush.IsDue || _space.Disk != DiskCapacity.Writes)
         {
             _replicaFlush.Begin();
         }
@@ -106,7 +106,7 @@ internal sealed partial class GroupCommit
 
         // A term must not start on a store that cannot accept writes.
         _replica.Store.CatchUp();
-        _records.Shown();
+        _records.MarkPublished();
         if (state.ClusterId == 0)
         {
             // From now on the store records that a log existed, so the loss of that log is detected.
@@ -122,7 +122,7 @@ internal sealed partial class GroupCommit
         var bytes = 0L;
         foreach (var pending in group)
         {
-            if (_sequencer.Place(pending, _replica.State.Term, _room.Disk) is { } record)
+            if (_sequencer.Place(pending, _replica.State.Term, _space.Disk) is { } record)
             {
                 Encode(record);
                 if (_encoded.Written.Length > _records.MaxRecordBytes)
@@ -137,7 +137,7 @@ internal sealed partial class GroupCommit
                 }
                 catch (LogFullException exception)
                 {
-                    _room.Lacks(exception);
+                    _space.Lacks(exception);
                     pending.Fail(new EtcdException(EtcdError.NoSpace));
                     continue;
                 }
@@ -166,7 +166,7 @@ internal sealed partial class GroupCommit
             _replica.Publish(span?.Context ?? default);
         }
 
-        _records.Shown();
+        _records.MarkPublished();
     }
 
     private void Encode(LogRecord record)

@@ -26,7 +26,7 @@ public interface ICommitLog
     /// then at least as recent as any response sent before the call.
     /// </summary>
     /// <exception cref="Mvcc.Errors.EtcdException">Another process is the leader, or leadership could not be confirmed in time.</exception>
-    ValueTask Prove(CancellationToken cancellationToken);
+    ValueTask ConfirmLeadership(CancellationToken cancellationToken);
 
     /// <summary>Sequences a batch, makes it durable and applies it.</summary>
     /// <exception cref="Mvcc.Errors.EtcdException">The batch was not written, or its outcome is unknown.</exception>
@@ -44,10 +44,10 @@ public interface ICommitLog
     /// <summary>
     /// Changes users, roles or whether authentication is enabled. Returns once the change applies to every request that is evaluated.
     /// </summary>
-    /// <param name="decide">Computes the change from the state after all sequenced records, or returns null if nothing changes. It is
+    /// <param name="evaluate">Computes the change from the state after all sequenced records, or returns null if nothing changes. It is
     /// called once, on the log's thread, and an exception that it throws becomes the outcome.</param>
-    /// <exception cref="Mvcc.Errors.EtcdException">As for a batch, or thrown by <paramref name="decide"/>.</exception>
-    Task ChangeAuth(Func<AuthState, AuthChange?> decide);
+    /// <exception cref="Mvcc.Errors.EtcdException">As for a batch, or thrown by <paramref name="evaluate"/>.</exception>
+    Task ChangeAuth(Func<AuthState, AuthChange?> evaluate);
 
     /// <summary>Records the URLs at which other members reach this member.</summary>
     /// <exception cref="Mvcc.Errors.EtcdException">As for a batch.</exception>

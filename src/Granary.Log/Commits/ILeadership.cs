@@ -13,23 +13,23 @@ public interface ILeadership
     Leader Leader { get; }
 
     /// <summary>Whether the leader is sending heartbeats.</summary>
-    bool IsHeard { get; }
+    bool IsLeaderAlive { get; }
 
     /// <summary>Waits for a leader that sends heartbeats and serves requests, and returns it.</summary>
     /// <exception cref="Mvcc.Errors.EtcdException">No such leader appeared before the timeout.</exception>
-    ValueTask<Leader> Reachable(CancellationToken cancellationToken);
+    ValueTask<Leader> WaitForLeader(CancellationToken cancellationToken);
 
     /// <summary>
     /// Reports that the leader was unreachable. Callers that need a leader then wait for its next heartbeat, or for another leader's.
     /// </summary>
-    void NotReached(Leader leader);
+    void ReportUnreachable(Leader leader);
 
     /// <summary>Waits until the leader differs from the given one, or this process has made progress in following it.</summary>
     Task Changed(Leader seen, CancellationToken cancellationToken);
 
     /// <summary>Waits until this process has applied the record with the given index.</summary>
-    ValueTask Caught(long index, CancellationToken cancellationToken);
+    ValueTask WaitForApplied(long index, CancellationToken cancellationToken);
 
     /// <summary>Waits until this process's replica has reached the given revision.</summary>
-    ValueTask CaughtRevision(long revision, CancellationToken cancellationToken);
+    ValueTask WaitForRevision(long revision, CancellationToken cancellationToken);
 }

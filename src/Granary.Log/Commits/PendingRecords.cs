@@ -74,13 +74,13 @@ internal sealed class PendingMemberRecord(LogRecord content, Caller caller) : Pe
 }
 
 /// <summary>A request that may change users, roles or whether authentication is enabled.</summary>
-internal sealed class PendingAuthChange(Func<AuthState, AuthChange?> decide) : PendingSystemRecord
+internal sealed class PendingAuthChange(Func<AuthState, AuthChange?> evaluate) : PendingSystemRecord
 {
-    public AuthRecord? Decide(AuthState state)
+    public AuthRecord? Evaluate(AuthState state)
     {
         try
         {
-            return decide(state) is { } change ? new AuthRecord(change) : null;
+            return evaluate(state) is { } change ? new AuthRecord(change) : null;
         }
         catch (EtcdException exception)
         {

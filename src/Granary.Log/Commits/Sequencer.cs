@@ -58,7 +58,7 @@ internal sealed class Sequencer(ReplicaState state)
     /// <summary>
     /// Validates a pending record and returns the log record to append. Returns null if it is rejected, conflicts or changes nothing.
     /// </summary>
-    public LogRecord? Place(PendingRecord pending, long term, DiskRoom room)
+    public LogRecord? Place(PendingRecord pending, long term, DiskCapacity space)
     {
         switch (pending)
         {
@@ -82,7 +82,7 @@ internal sealed class Sequencer(ReplicaState state)
                 return member.Content;
 
             case PendingAuthChange change:
-                return change.Decide(_auth);
+                return change.Evaluate(_auth);
 
             case PendingBatch { Batch: var batch } waiting:
                 if (batch.Term != term)
@@ -91,7 +91,7 @@ internal sealed class Sequencer(ReplicaState state)
                     return null;
                 }
 
-                if (room == DiskRoom.Compactions)
+                if (space == DiskCapacity.Compactions)
                 {
                     waiting.Fail(new EtcdException(EtcdError.NoSpace));
                     return null;

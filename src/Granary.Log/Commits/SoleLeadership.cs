@@ -21,18 +21,18 @@ public sealed class SoleLeadership(Replica replica, ICommitLog log) : ILeadershi
         }
     }
 
-    public bool IsHeard => log.Failure is null;
+    public bool IsLeaderAlive => log.Failure is null;
 
-    public ValueTask<Leader> Reachable(CancellationToken cancellationToken) => new(Leader);
+    public ValueTask<Leader> WaitForLeader(CancellationToken cancellationToken) => new(Leader);
 
-    public void NotReached(Leader leader)
+    public void ReportUnreachable(Leader leader)
     {
         // The leader is this process, so it is always reachable.
     }
 
     public Task Changed(Leader seen, CancellationToken cancellationToken) => Task.Delay(Timeout.InfiniteTimeSpan, cancellationToken);
 
-    public ValueTask Caught(long index, CancellationToken cancellationToken) => default;
+    public ValueTask WaitForApplied(long index, CancellationToken cancellationToken) => default;
 
-    public ValueTask CaughtRevision(long revision, CancellationToken cancellationToken) => default;
+    public ValueTask WaitForRevision(long revision, CancellationToken cancellationToken) => default;
 }

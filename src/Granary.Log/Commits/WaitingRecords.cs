@@ -60,9 +60,9 @@ internal sealed class WaitingRecords(CommitLogMetrics metrics)
 
     /// <summary>Takes all queued records, and waits for one if the queue is empty.</summary>
     /// <param name="group">An empty list, which is swapped for the list of records. The result is empty if the wait timed out.</param>
-    /// <param name="patience">Returns the timeout of the wait; called again each time the thread is woken.</param>
+    /// <param name="timeout">Returns the timeout of the wait; called again each time the thread is woken.</param>
     /// <returns>False if the queue is empty and stopped.</returns>
-    public bool Take(ref List<PendingRecord> group, Func<TimeSpan> patience)
+    public bool Take(ref List<PendingRecord> group, Func<TimeSpan> timeout)
     {
         lock (_gate)
         {
@@ -73,7 +73,7 @@ internal sealed class WaitingRecords(CommitLogMetrics metrics)
                     return false;
                 }
 
-                if (!Monitor.Wait(_gate, patience()))
+                if (!Monitor.Wait(_gate, timeout()))
                 {
                     break;
                 }

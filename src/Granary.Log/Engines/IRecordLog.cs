@@ -19,10 +19,10 @@ public interface IRecordLog : IDisposable
     /// own state is then at least as recent as any response sent before the call.
     /// </summary>
     /// <exception cref="Mvcc.Errors.EtcdException">Another process is the leader, or leadership could not be confirmed in time.</exception>
-    ValueTask Prove(CancellationToken cancellationToken) => default;
+    ValueTask ConfirmLeadership(CancellationToken cancellationToken) => default;
 
     /// <summary>Whether there is currently space for a record of this size.</summary>
-    bool HasRoomFor(int maxBytes);
+    bool HasSpaceFor(int maxBytes);
 
     /// <summary>Starts a record after the last one.</summary>
     /// <exception cref="LogFullException">There is no space. Nothing was staged, and later records may fit again.</exception>
@@ -38,7 +38,7 @@ public interface IRecordLog : IDisposable
     void Flush();
 
     /// <summary>Reports that the flushed records are visible in this process, so that other members may publish them too.</summary>
-    void Shown()
+    void MarkPublished()
     {
     }
 

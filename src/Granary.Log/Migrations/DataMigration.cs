@@ -131,7 +131,7 @@ public sealed partial class DataMigration
 
         var progress = _progress.Begin("applying the log tail");
         using var replica = new Replica(target);
-        var replay = new Replaying(replica);
+        var replay = new RecordReplay(replica);
         SegmentLog.ReplayTail(
             _options.Log,
             replay.AppliedIndex,

@@ -17,7 +17,7 @@ public static class AuthRules
     /// <param name="request">One of the Auth service's messages.</param>
     /// <param name="passwordHash">The bcrypt hash of the request's password; empty for a user without a password.</param>
     /// <exception cref="EtcdException">The request is rejected.</exception>
-    public static AuthChange? Decide(AuthState state, Caller caller, IMessage request, ByteString passwordHash)
+    public static AuthChange? Evaluate(AuthState state, Caller caller, IMessage request, ByteString passwordHash)
     {
         EtcdException.ThrowIf(AccessRules.CheckAdmin(state, caller));
         return request switch

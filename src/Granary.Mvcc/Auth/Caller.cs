@@ -11,7 +11,7 @@ public sealed record Caller
     }
 
     /// <summary>An unauthenticated caller.</summary>
-    public static readonly Caller Nobody = new(null, null, isServer: false);
+    public static readonly Caller Anonymous = new(null, null, isServer: false);
 
     /// <summary>The server itself, for lease expiry, auto-compaction and health checks. It has all permissions.</summary>
     public static readonly Caller Server = new(null, null, isServer: true);
@@ -29,5 +29,5 @@ public sealed record Caller
 
     /// <summary>Reconstructs a caller that was received from another silo.</summary>
     public static Caller Restore(string? user, ulong? tokenRevision, bool isServer) =>
-        isServer ? Server : user is null ? Nobody : Of(user, tokenRevision);
+        isServer ? Server : user is null ? Anonymous : Of(user, tokenRevision);
 }

@@ -20,14 +20,14 @@ public sealed class BatchEvaluation
     private readonly List<IMessage> _responses = [];
 
     /// <param name="committed">The state before the batch.</param>
-    /// <param name="decidesLarge">If false, a large deletion or revocation outside a txn throws <see cref="LargeDeletionException"/>.</param>
+    /// <param name="evaluatesLarge">If false, a large deletion or revocation outside a txn throws <see cref="LargeDeletionException"/>.</param>
     /// <param name="listedDeletions">A deletion of more keys than this is large, and is recorded as one bulk deletion.</param>
     /// <param name="listedBytes">A deletion whose key-values exceed this many bytes is also large.</param>
-    public BatchEvaluation(IKeyspaceView committed, bool decidesLarge = true, int listedDeletions = 2048, long listedBytes = 4 << 20)
+    public BatchEvaluation(IKeyspaceView committed, bool evaluatesLarge = true, int listedDeletions = 2048, long listedBytes = 4 << 20)
     {
         _batch = new BatchState(committed);
         _puts = new PutEvaluation(_batch);
-        _deletions = new DeletionEvaluation(_batch, decidesLarge, listedDeletions, listedBytes);
+        _deletions = new DeletionEvaluation(_batch, evaluatesLarge, listedDeletions, listedBytes);
         _txns = new TxnEvaluation(_batch, _puts, _deletions);
     }
 
@@ -87,7 +87,7 @@ public sealed class BatchEvaluation
 
     /// <summary>Grants a lease with the request's ID and TTL, both of which have already been validated.</summary>
     public LeaseGrantResponse Grant(LeaseGrantRequest request) =>
-        Decide(
+        Evaluate(
             request,
             static (self, request, _) =>
             {
@@ -104,7 +104,7 @@ public sealed class BatchEvaluation
 
     /// <summary>Revokes a lease. All its keys are deleted in one commit, in key order.</summary>
     public LeaseRevokeResponse Revoke(LeaseRevokeRequest request, CancellationToken cancellationToken) =>
-        Decide(
+        Evaluate(
             request,
             static (self, request, token) =>
             {
@@ -123,7 +123,7 @@ public sealed class BatchEvaluation
             cancellationToken);
 
     public PutResponse Put(PutRequest request) =>
-        Decide(
+        Evaluate(
             request,
             static (self, request, _) =>
             {
@@ -133,10 +133,10 @@ public sealed class BatchEvaluation
             default);
 
     public DeleteRangeResponse DeleteRange(DeleteRangeRequest request, CancellationToken cancellationToken) =>
-        Decide(request, static (self, request, token) => self._deletions.Apply(request, isTxn: false, token), cancellationToken);
+        Evaluate(request, static (self, request, token) => self._deletions.Apply(request, isTxn: false, token), cancellationToken);
 
     public TxnResponse Txn(TxnRequest request, CancellationToken cancellationToken) =>
-        Decide(request, static (self, request, token) => self._txns.Apply(request, token), cancellationToken);
+        Evaluate(request, static (self, request, token) => self._txns.Apply(request, token), cancellationToken);
 
     /// <summary>Shifts every revision that this evaluation assumed to the batch's actual position in the log.</summary>
     public void MoveTo(long firstRevision)
@@ -174,15 +174,15 @@ public sealed class BatchEvaluation
         _batch.FirstRevision = firstRevision;
     }
 
-    private TResponse Decide<TRequest, TResponse>(
+    private TResponse Evaluate<TRequest, TResponse>(
         TRequest request,
-        Func<BatchEvaluation, TRequest, CancellationToken, TResponse> decide,
+        Func<BatchEvaluation, TRequest, CancellationToken, TResponse> evaluate,
         CancellationToken cancellationToken)
         where TResponse : IMessage
     {
         try
         {
-            var response = decide(this, request, cancellationToken);
+            var response = evaluate(this, request, cancellationToken);
             _batch.Keep();
             _responses.Add(response);
             return response;

@@ -10,7 +10,7 @@ namespace Granary.Mvcc.Evaluation;
 internal sealed class BatchState(IKeyspaceView committed)
 {
     // Limits the values that one request retains through ignore_value. They are logged like other values, and a record cannot hold more.
-    private const long MostKeptBytes = 64 << 20;
+    private const long MaxKeptBytes = 64 << 20;
 
     // The effects of the current request.
     private readonly List<Effect> _effects = [];
@@ -56,9 +56,9 @@ internal sealed class BatchState(IKeyspaceView committed)
     public void Put(PutRequest request, KeyValue? previous)
     {
         _keptBytes += request.IgnoreValue ? previous!.Value.Length : 0;
-        EtcdException.ThrowIf(_keptBytes > MostKeptBytes ? EtcdError.RequestTooLarge : null);
+        EtcdException.ThrowIf(_keptBytes > MaxKeptBytes ? EtcdError.RequestTooLarge : null);
         var revision = OwnRevision;
-        var pair = new KeyValue
+        var keyValue = new KeyValue
         {
             Key = request.Key,
             Value = request.IgnoreValue ? previous!.Value : request.Value,
@@ -67,16 +67,16 @@ internal sealed class BatchState(IKeyspaceView committed)
             CreateRevision = previous?.CreateRevision ?? revision,
             Version = (previous?.Version ?? 0) + 1,
         };
-        Leases.NoteTouched(pair.Lease);
+        Leases.NoteTouched(keyValue.Lease);
         Leases.NoteTouched(previous?.Lease ?? 0);
-        Change(new Effect(false, pair, previous?.ModRevision ?? 0, previous), pair);
+        Change(new Effect(false, keyValue, previous?.ModRevision ?? 0, previous), keyValue);
     }
 
-    /// <param name="pair">The key's current version.</param>
-    public void Delete(KeyValue pair)
+    /// <param name="keyValue">The key's current version.</param>
+    public void Delete(KeyValue keyValue)
     {
-        Leases.NoteTouched(pair.Lease);
-        Change(new Effect(true, new KeyValue { Key = pair.Key, ModRevision = OwnRevision }, pair.ModRevision, pair), null);
+        Leases.NoteTouched(keyValue.Lease);
+        Change(new Effect(true, new KeyValue { Key = keyValue.Key, ModRevision = OwnRevision }, keyValue.ModRevision, keyValue), null);
     }
 
     public void Delete(BulkDeletion keys)
@@ -113,11 +113,11 @@ internal sealed class BatchState(IKeyspaceView committed)
         View.Revision = OwnRevision - 1;
     }
 
-    private void Change(Effect effect, KeyValue? pair)
+    private void Change(Effect effect, KeyValue? keyValue)
     {
         _effects.Add(effect);
         SupersededBytes += effect.Previous?.Value.Length ?? 0;
-        View.Set(effect.Pair.Key, pair);
+        View.Set(effect.Pair.Key, keyValue);
         View.Revision = effect.Pair.ModRevision;
     }
 }

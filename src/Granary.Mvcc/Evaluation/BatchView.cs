@@ -64,9 +64,9 @@ internal sealed class BatchView(IKeyspaceView committed) : IKeyspaceView
             next = committed.NextAttached(lease, KeyRange.Successor(next));
         }
 
-        foreach (var (key, pair) in _changed)
+        foreach (var (key, keyValue) in _changed)
         {
-            if (pair?.Lease == lease && KeyRange.Compare(key, from) >= 0 && (next is null || KeyRange.Compare(key, next) < 0))
+            if (keyValue?.Lease == lease && KeyRange.Compare(key, from) >= 0 && (next is null || KeyRange.Compare(key, next) < 0))
             {
                 next = key;
             }
@@ -95,11 +95,11 @@ internal sealed class BatchView(IKeyspaceView committed) : IKeyspaceView
             return changed;
         }
 
-        var pair = committed.Find(key, committed.Revision);
-        return pair is null || IsDeleted(key, pair.Lease) ? null : pair;
+        var keyValue = committed.Find(key, committed.Revision);
+        return keyValue is null || IsDeleted(key, keyValue.Lease) ? null : keyValue;
     }
 
-    public IPairCursor Scan(KeyRange keys, long revision)
+    public IKeyValueCursor Scan(KeyRange keys, long revision)
     {
         if (revision != Revision)
         {
@@ -141,20 +141,20 @@ internal sealed class BatchView(IKeyspaceView committed) : IKeyspaceView
         }
     }
 
-    public void Set(ByteString key, KeyValue? pair)
+    public void Set(ByteString key, KeyValue? keyValue)
     {
         ref var changed = ref CollectionsMarshal.GetValueRefOrAddDefault(_changed, key, out var wasChanged);
         _undo.Add((key, wasChanged, changed));
-        changed = pair;
+        changed = keyValue;
         _order?.Add(key);
     }
 
     /// <summary>Applies a bulk deletion.</summary>
     public void Delete(BulkDeletion deletion)
     {
-        foreach (var (key, pair) in _changed.ToArray())
+        foreach (var (key, keyValue) in _changed.ToArray())
         {
-            if (pair is not null && deletion.Covers(key, pair.Lease))
+            if (keyValue is not null && deletion.Covers(key, keyValue.Lease))
             {
                 Set(key, null);
             }
@@ -206,7 +206,7 @@ internal sealed class BatchView(IKeyspaceView committed) : IKeyspaceView
     }
 
     /// <summary>Merges committed and changed key-values in key order. A changed key hides its committed version.</summary>
-    private sealed class MergedCursor(BatchView view, IPairCursor committed, List<KeyValuePair<ByteString, KeyValue?>> changed) : IPairCursor
+    private sealed class MergedCursor(BatchView view, IKeyValueCursor committed, List<KeyValuePair<ByteString, KeyValue?>> changed) : IKeyValueCursor
     {
         private int _position = -1;
         private KeyValue? _committed;
@@ -258,9 +258,9 @@ internal sealed class BatchView(IKeyspaceView committed) : IKeyspaceView
                     _committedIsNext = true;
                 }
 
-                if (changed[next].Value is { } pair)
+                if (changed[next].Value is { } keyValue)
                 {
-                    _current = pair;
+                    _current = keyValue;
                     return CursorMove.Pair;
                 }
             }

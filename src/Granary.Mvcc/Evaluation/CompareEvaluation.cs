@@ -46,30 +46,30 @@ internal static class CompareEvaluation
         return any || Holds(compare, null, onRevisionRead);
     }
 
-    private static bool Holds(Compare compare, KeyValue? pair, Action<KeyValue> onRevisionRead)
+    private static bool Holds(Compare compare, KeyValue? keyValue, Action<KeyValue> onRevisionRead)
     {
-        if (pair is null)
+        if (keyValue is null)
         {
             if (compare.Target == CompareTarget.Value)
             {
                 return false;
             }
 
-            pair = Missing;
+            keyValue = Missing;
         }
         else if (compare.Target is CompareTarget.Create or CompareTarget.Mod)
         {
-            onRevisionRead(pair);
+            onRevisionRead(keyValue);
         }
 
         // As in etcd, an unknown target compares as equal, and a comparison with an unknown result operator holds.
         var order = compare.Target switch
         {
-            CompareTarget.Version => pair.Version.CompareTo(compare.Version),
-            CompareTarget.Create => pair.CreateRevision.CompareTo(compare.CreateRevision),
-            CompareTarget.Mod => pair.ModRevision.CompareTo(compare.ModRevision),
-            CompareTarget.Value => KeyRange.Compare(pair.Value, compare.Value),
-            CompareTarget.Lease => pair.Lease.CompareTo(compare.Lease),
+            CompareTarget.Version => keyValue.Version.CompareTo(compare.Version),
+            CompareTarget.Create => keyValue.CreateRevision.CompareTo(compare.CreateRevision),
+            CompareTarget.Mod => keyValue.ModRevision.CompareTo(compare.ModRevision),
+            CompareTarget.Value => KeyRange.Compare(keyValue.Value, compare.Value),
+            CompareTarget.Lease => keyValue.Lease.CompareTo(compare.Lease),
             _ => 0,
         };
         return compare.Result switch

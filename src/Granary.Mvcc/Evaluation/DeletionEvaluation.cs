@@ -5,10 +5,10 @@ namespace Granary.Mvcc.Evaluation;
 
 /// <summary>Evaluates which keys a deletion or a lease revocation deletes. A large deletion is recorded as one bulk deletion.</summary>
 /// <param name="batch">The state of the batch.</param>
-/// <param name="decidesLarge">If false, a large deletion outside a txn throws <see cref="LargeDeletionException"/>.</param>
+/// <param name="evaluatesLarge">If false, a large deletion outside a txn throws <see cref="LargeDeletionException"/>.</param>
 /// <param name="listedDeletions">A deletion of more keys is large.</param>
 /// <param name="listedBytes">A deletion whose key-values exceed this many bytes is also large.</param>
-internal sealed class DeletionEvaluation(BatchState batch, bool decidesLarge, int listedDeletions, long listedBytes)
+internal sealed class DeletionEvaluation(BatchState batch, bool evaluatesLarge, int listedDeletions, long listedBytes)
 {
     // A deletion also counts as large once it has scanned this multiple of the key limit in stored entries, live or not.
     private const int EntriesPerListed = 4;
@@ -22,9 +22,9 @@ internal sealed class DeletionEvaluation(BatchState batch, bool decidesLarge, in
         var isLarge = false;
         if (keys.IsSingleKey)
         {
-            if (batch.View.Find(request.Key, batch.View.Revision) is { } pair)
+            if (batch.View.Find(request.Key, batch.View.Revision) is { } keyValue)
             {
-                found.Add(pair);
+                found.Add(keyValue);
                 count = 1;
             }
         }
@@ -45,14 +45,14 @@ internal sealed class DeletionEvaluation(BatchState batch, bool decidesLarge, in
                     }
 
                     // Read the value too, for the history. Reading it later takes longer and blocks other writes.
-                    var pair = cursor.Read(withValue: true);
+                    var keyValue = cursor.Read(withValue: true);
                     if (request.PrevKv)
                     {
-                        batch.OnRead?.Invoke(pair.Key.Length + pair.Value.Length);
+                        batch.OnRead?.Invoke(keyValue.Key.Length + keyValue.Value.Length);
                     }
 
-                    bytes += pair.Key.Length + pair.Value.Length;
-                    found.Add(pair);
+                    bytes += keyValue.Key.Length + keyValue.Value.Length;
+                    found.Add(keyValue);
                     if (!isLarge && (count > listedDeletions || bytes > listedBytes))
                     {
                         BecomeLarge();
@@ -67,7 +67,7 @@ internal sealed class DeletionEvaluation(BatchState batch, bool decidesLarge, in
                 cancellationToken.ThrowIfCancellationRequested();
                 if (!isTxn)
                 {
-                    RequireMayDecideLarge();
+                    RequireMayEvaluateLarge();
                 }
             }
         }
@@ -94,7 +94,7 @@ internal sealed class DeletionEvaluation(BatchState batch, bool decidesLarge, in
             isLarge = true;
             if (!isTxn)
             {
-                RequireMayDecideLarge();
+                RequireMayEvaluateLarge();
             }
 
             if (!request.PrevKv)
@@ -107,13 +107,13 @@ internal sealed class DeletionEvaluation(BatchState batch, bool decidesLarge, in
     /// <summary>Deletes all keys that are attached to a lease, in key order.</summary>
     public void DeleteAttached(long lease, CancellationToken cancellationToken)
     {
-        if (AttachedPairs(lease, cancellationToken) is { } pairs)
+        if (AttachedKeyValues(lease, cancellationToken) is { } keyValues)
         {
-            pairs.ForEach(batch.Delete);
+            keyValues.ForEach(batch.Delete);
             return;
         }
 
-        RequireMayDecideLarge();
+        RequireMayEvaluateLarge();
         var attached = batch.View.CountAttached(lease, cancellationToken);
         if (attached.Count > 0)
         {
@@ -122,7 +122,7 @@ internal sealed class DeletionEvaluation(BatchState batch, bool decidesLarge, in
     }
 
     /// <summary>The key-values attached to a lease, in key order; null if there are too many to hold in memory or to find quickly.</summary>
-    private List<KeyValue>? AttachedPairs(long lease, CancellationToken cancellationToken)
+    private List<KeyValue>? AttachedKeyValues(long lease, CancellationToken cancellationToken)
     {
         if (batch.View.HasVeryManyAttached(lease))
         {
@@ -135,26 +135,26 @@ internal sealed class DeletionEvaluation(BatchState batch, bool decidesLarge, in
             return null;
         }
 
-        var pairs = new List<KeyValue>(keys.Count);
+        var keyValues = new List<KeyValue>(keys.Count);
         var bytes = 0L;
         foreach (var key in keys)
         {
             cancellationToken.ThrowIfCancellationRequested();
-            var pair = batch.View.Find(key, batch.View.Revision) ?? throw new InvalidOperationException($"lease {lease:x} has a key that does not exist");
-            pairs.Add(pair);
-            bytes += pair.Key.Length + pair.Value.Length;
+            var keyValue = batch.View.Find(key, batch.View.Revision) ?? throw new InvalidOperationException($"lease {lease:x} has a key that does not exist");
+            keyValues.Add(keyValue);
+            bytes += keyValue.Key.Length + keyValue.Value.Length;
             if (bytes > listedBytes)
             {
                 return null;
             }
         }
 
-        return pairs;
+        return keyValues;
     }
 
-    private void RequireMayDecideLarge()
+    private void RequireMayEvaluateLarge()
     {
-        if (!decidesLarge)
+        if (!evaluatesLarge)
         {
             throw new LargeDeletionException();
         }

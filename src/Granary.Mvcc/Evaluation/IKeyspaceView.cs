@@ -42,7 +42,7 @@ public interface IKeyspaceView
     KeyValue? Find(ByteString key, long revision);
 
     /// <summary>The key-values in <paramref name="keys"/> at <paramref name="revision"/>, in key order.</summary>
-    IPairCursor Scan(KeyRange keys, long revision);
+    IKeyValueCursor Scan(KeyRange keys, long revision);
 
     /// <summary>How many keys there are at <paramref name="revision"/>, as far as that is known without a scan.</summary>
     KeyCount Counted(KeyRange keys, long revision) => new(0, [keys]);

@@ -15,11 +15,11 @@ public static class KvsField
     private const byte Tag = (RangeResponse.KvsFieldNumber << 3) | 2;
 
     /// <summary>Writes a key-value's prefix, and returns its size in bytes.</summary>
-    public static int WriteHead(Span<byte> target, int pairBytes)
+    public static int WriteHead(Span<byte> target, int keyValueBytes)
     {
         target[0] = Tag;
         var length = 1;
-        var rest = (uint)pairBytes;
+        var rest = (uint)keyValueBytes;
         for (; rest >= 0x80; rest >>= 7)
         {
             target[length++] = (byte)(rest | 0x80);
@@ -30,12 +30,12 @@ public static class KvsField
     }
 
     /// <summary>Writes a key-value, and returns the bytes written.</summary>
-    public static int Write(IBufferWriter<byte> target, KeyValue pair)
+    public static int Write(IBufferWriter<byte> target, KeyValue keyValue)
     {
-        var size = pair.CalculateSize();
+        var size = keyValue.CalculateSize();
         var span = target.GetSpan(MaxHeadBytes + size);
         var head = WriteHead(span, size);
-        pair.WriteTo(span.Slice(head, size));
+        keyValue.WriteTo(span.Slice(head, size));
         target.Advance(head + size);
         return head + size;
     }

@@ -15,7 +15,7 @@ public sealed class RangeCount : IDisposable
     private readonly long _revision;
     private readonly IReadOnlyList<KeyRange> _uncounted;
     private readonly List<CountedPart> _parts = [];
-    private IPairCursor? _cursor;
+    private IKeyValueCursor? _cursor;
     private ByteString _start = ByteString.Empty;
     private int _next;
     private int _keysInPart;
@@ -66,7 +66,7 @@ public sealed class RangeCount : IDisposable
 
     public void Dispose() => _cursor?.Dispose();
 
-    private bool Walk(IPairCursor cursor, ref int maxEntries)
+    private bool Walk(IKeyValueCursor cursor, ref int maxEntries)
     {
         CursorMove move;
         while ((move = cursor.MoveNext(ref maxEntries)) == CursorMove.Pair)

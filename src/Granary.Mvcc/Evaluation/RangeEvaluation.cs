@@ -17,12 +17,12 @@ public sealed class RangeEvaluation : IDisposable
     private readonly RangeRequest _request;
     private readonly IKeyspaceView _view;
     private readonly long _revision;
-    private readonly List<KeyValue> _pairs = [];
+    private readonly List<KeyValue> _keyValues = [];
 
     // The number of key-values to read. Later ones are only counted.
     private readonly long _fetchLimit;
     private readonly bool _readsValues;
-    private IPairCursor? _cursor;
+    private IKeyValueCursor? _cursor;
     private RangeCount? _rest;
     private IBufferWriter<byte>? _message;
     private long _count;
@@ -31,7 +31,7 @@ public sealed class RangeEvaluation : IDisposable
     private const long BytesPerStep = 1 << 20;
 
     // The memory overhead of a key-value, in addition to its key and value.
-    private const int PairBytes = 160;
+    private const int KeyValueBytes = 160;
 
     /// <exception cref="EtcdException">The revision is compacted or in the future.</exception>
     public RangeEvaluation(RangeRequest request, IKeyspaceView view)
@@ -78,12 +78,12 @@ public sealed class RangeEvaluation : IDisposable
         {
             _message = message;
             Bytes = 0;
-            for (var i = 0; i < _pairs.Count && !IsBeyondLimit(i + 1); i++)
+            for (var i = 0; i < _keyValues.Count && !IsBeyondLimit(i + 1); i++)
             {
-                Bytes += KvsField.Write(message, _request.KeysOnly ? WithoutValue(_pairs[i]) : _pairs[i]);
+                Bytes += KvsField.Write(message, _request.KeysOnly ? WithoutValue(_keyValues[i]) : _keyValues[i]);
             }
 
-            _pairs.Clear();
+            _keyValues.Clear();
         }
     }
 
@@ -117,12 +117,12 @@ public sealed class RangeEvaluation : IDisposable
         var keys = new KeyRange(_request.Key, _request.RangeEnd);
         if (keys.IsSingleKey)
         {
-            if (_view.Find(_request.Key, _revision) is { } pair)
+            if (_view.Find(_request.Key, _revision) is { } keyValue)
             {
                 _count = 1;
                 if (!_request.CountOnly)
                 {
-                    Add(pair);
+                    Add(keyValue);
                 }
             }
 
@@ -188,11 +188,11 @@ public sealed class RangeEvaluation : IDisposable
 
         if (HasFilter(_request))
         {
-            _pairs.RemoveAll(IsFilteredOut);
+            _keyValues.RemoveAll(IsFilteredOut);
         }
 
         Sort();
-        var length = _pairs.Count;
+        var length = _keyValues.Count;
         if (_request.Limit > 0 && length > _request.Limit)
         {
             length = (int)_request.Limit;
@@ -202,7 +202,7 @@ public sealed class RangeEvaluation : IDisposable
         response.Kvs.Capacity = length;
         for (var i = 0; i < length; i++)
         {
-            response.Kvs.Add(_request.KeysOnly ? WithoutValue(_pairs[i]) : _pairs[i]);
+            response.Kvs.Add(_request.KeysOnly ? WithoutValue(_keyValues[i]) : _keyValues[i]);
         }
 
         return response;
@@ -216,27 +216,27 @@ public sealed class RangeEvaluation : IDisposable
 
     private bool IsBeyondLimit(long count) => _request.Limit > 0 && count > _request.Limit;
 
-    private void Add(KeyValue pair)
+    private void Add(KeyValue keyValue)
     {
-        _pairs.Add(pair);
-        Bytes += PairBytes + pair.Key.Length + pair.Value.Length;
+        _keyValues.Add(keyValue);
+        Bytes += KeyValueBytes + keyValue.Key.Length + keyValue.Value.Length;
     }
 
     /// <summary>The key-value without its value: the same instance if the value is empty, otherwise a copy.</summary>
-    public static KeyValue WithoutValue(KeyValue pair) => pair.Value.IsEmpty ? pair : new KeyValue
+    public static KeyValue WithoutValue(KeyValue keyValue) => keyValue.Value.IsEmpty ? keyValue : new KeyValue
     {
-        Key = pair.Key,
-        CreateRevision = pair.CreateRevision,
-        ModRevision = pair.ModRevision,
-        Version = pair.Version,
-        Lease = pair.Lease,
+        Key = keyValue.Key,
+        CreateRevision = keyValue.CreateRevision,
+        ModRevision = keyValue.ModRevision,
+        Version = keyValue.Version,
+        Lease = keyValue.Lease,
     };
 
-    private bool IsFilteredOut(KeyValue pair) =>
-        (_request.MaxModRevision != 0 && pair.ModRevision > _request.MaxModRevision)
-        || (_request.MinModRevision != 0 && pair.ModRevision < _request.MinModRevision)
-        || (_request.MaxCreateRevision != 0 && pair.CreateRevision > _request.MaxCreateRevision)
-        || (_request.MinCreateRevision != 0 && pair.CreateRevision < _request.MinCreateRevision);
+    private bool IsFilteredOut(KeyValue keyValue) =>
+        (_request.MaxModRevision != 0 && keyValue.ModRevision > _request.MaxModRevision)
+        || (_request.MinModRevision != 0 && keyValue.ModRevision < _request.MinModRevision)
+        || (_request.MaxCreateRevision != 0 && keyValue.CreateRevision > _request.MaxCreateRevision)
+        || (_request.MinCreateRevision != 0 && keyValue.CreateRevision < _request.MinCreateRevision);
 
     private void Sort()
     {
@@ -246,7 +246,7 @@ public sealed class RangeEvaluation : IDisposable
         {
             if (descending)
             {
-                _pairs.Reverse();
+                _keyValues.Reverse();
             }
 
             return;
@@ -259,7 +259,7 @@ public sealed class RangeEvaluation : IDisposable
             SortTarget.Mod => static (a, b) => a.ModRevision.CompareTo(b.ModRevision),
             _ => static (a, b) => KeyRange.Compare(a.Value, b.Value),
         };
-        _pairs.Sort((a, b) =>
+        _keyValues.Sort((a, b) =>
         {
             var order = descending ? compare(b, a) : compare(a, b);
             return order != 0 ? order : KeyRange.Compare(a.Key, b.Key);

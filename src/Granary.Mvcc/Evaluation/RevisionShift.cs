@@ -9,15 +9,15 @@ internal sealed class RevisionShift(long committed, long distance)
     // Effects and responses share key-values, which must not be shifted twice.
     private readonly HashSet<object> _moved = new(ReferenceEqualityComparer.Instance);
 
-    public void Move(KeyValue? pair)
+    public void Move(KeyValue? keyValue)
     {
-        if (pair is null || !_moved.Add(pair))
+        if (keyValue is null || !_moved.Add(keyValue))
         {
             return;
         }
 
-        pair.ModRevision = Moved(pair.ModRevision);
-        pair.CreateRevision = Moved(pair.CreateRevision);
+        keyValue.ModRevision = Moved(keyValue.ModRevision);
+        keyValue.CreateRevision = Moved(keyValue.CreateRevision);
     }
 
     public void Move(in Effect effect)
@@ -107,11 +107,11 @@ internal sealed class RevisionShift(long committed, long distance)
         }
     }
 
-    private void MoveAll(IEnumerable<KeyValue> pairs)
+    private void MoveAll(IEnumerable<KeyValue> keyValues)
     {
-        foreach (var pair in pairs)
+        foreach (var keyValue in keyValues)
         {
-            Move(pair);
+            Move(keyValue);
         }
     }
 

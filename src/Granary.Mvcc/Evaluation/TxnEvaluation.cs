@@ -43,9 +43,9 @@ internal sealed class TxnEvaluation(BatchState batch, PutEvaluation puts, Deleti
         return path;
     }
 
-    private void NoteRevisionRead(KeyValue pair)
+    private void NoteRevisionRead(KeyValue keyValue)
     {
-        if (pair.ModRevision > batch.View.Committed.Revision)
+        if (keyValue.ModRevision > batch.View.Committed.Revision)
         {
             batch.ReliesOnFirstRevision = true;
         }

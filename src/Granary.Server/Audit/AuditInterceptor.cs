@@ -104,7 +104,7 @@ internal sealed partial class AuditInterceptor(AuditLog audit, Callers callers, 
         catch (Exception exception)
         {
             // A call that cannot be audited does not get its response. The caller is told that the outcome is unknown.
-            TellNotWritten(logger, exception.Message);
+            LogNotWritten(logger, exception.Message);
             throw await errors.Map(new EtcdException(EtcdError.Timeout, outcomeUnknown: true), context);
         }
     }
@@ -137,5 +137,5 @@ internal sealed partial class AuditInterceptor(AuditLog audit, Callers callers, 
     }
 
     [LoggerMessage(1, LogLevel.Critical, "Cannot write the audit log; audited calls fail instead of returning their response: {Reason}")]
-    public static partial void TellNotWritten(ILogger logger, string reason);
+    public static partial void LogNotWritten(ILogger logger, string reason);
 }

@@ -11,7 +11,7 @@ namespace Granary.Server.Audit;
 /// </summary>
 internal sealed class AuditLog : IDisposable
 {
-    private static readonly TimeSpan LookInterval = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan PollInterval = TimeSpan.FromSeconds(1);
 
     private readonly string? _path;
     private readonly TimeProvider _time;
@@ -51,7 +51,7 @@ internal sealed class AuditLog : IDisposable
         buffer.Write("\n"u8);
         lock (_writing)
         {
-            OpenAnewIfMoved();
+            ReopenIfMoved();
             if (_target.CanSeek)
             {
                 // The file may have been truncated.
@@ -65,9 +65,9 @@ internal sealed class AuditLog : IDisposable
     public void Dispose() => _target.Dispose();
 
     // Log rotation moves the file away, and may replace it with an empty one.
-    private void OpenAnewIfMoved()
+    private void ReopenIfMoved()
     {
-        if (_path is null || !_target.CanSeek || _time.GetElapsedTime(_lookedAt) < LookInterval)
+        if (_path is null || !_target.CanSeek || _time.GetElapsedTime(_lookedAt) < PollInterval)
         {
             return;
         }

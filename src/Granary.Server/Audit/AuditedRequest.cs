@@ -14,8 +14,8 @@ namespace Granary.Server.Audit;
 /// </summary>
 internal static class AuditedRequest
 {
-    private const int MostBytes = 512;
-    private const int MostRanges = 128;
+    private const int MaxBytes = 512;
+    private const int MaxRanges = 128;
 
     /// <summary>Whether a request may change something.</summary>
     public static bool MayWrite(IMessage request) => request switch
@@ -192,7 +192,7 @@ internal static class AuditedRequest
         }
 
         json.WriteStartArray(name);
-        foreach (var (key, end) in ranges.Take(MostRanges))
+        foreach (var (key, end) in ranges.Take(MaxRanges))
         {
             json.WriteStartArray();
             json.WriteStringValue(Text(key));
@@ -205,19 +205,19 @@ internal static class AuditedRequest
         }
 
         json.WriteEndArray();
-        if (ranges.Count > MostRanges)
+        if (ranges.Count > MaxRanges)
         {
             json.WriteNumber($"{name} in all", ranges.Count);
         }
     }
 
     /// <summary>Truncates an implausibly long name. Denied requests are also logged, and any client can send one.</summary>
-    public static string Short(string name) => name.Length <= MostBytes ? name : $"{name[..MostBytes]}… ({name.Length} characters)";
+    public static string Short(string name) => name.Length <= MaxBytes ? name : $"{name[..MaxBytes]}… ({name.Length} characters)";
 
     // As text if it is valid UTF-8, otherwise as hexadecimal after \x. A leading backslash in text is doubled to keep the two distinct.
     private static string Text(ByteString bytes)
     {
-        var shown = bytes.Span[..Math.Min(bytes.Length, MostBytes)];
+        var shown = bytes.Span[..Math.Min(bytes.Length, MaxBytes)];
         var text = !Utf8.IsValid(shown) ? $"\\x{Convert.ToHexString(shown)}"
             : shown.Length > 0 && shown[0] == '\\' ? "\\" + Encoding.UTF8.GetString(shown)
             : Encoding.UTF8.GetString(shown);

@@ -17,7 +17,7 @@ internal sealed class RefusedRequests(Callers callers, ILogger<RefusedRequests> 
     /// <param name="context">The request's context.</param>
     /// <param name="exception">Why it cannot be served.</param>
     /// <param name="asked">The request to record; null if its path is sufficient.</param>
-    public Task Answer(HttpContext context, EtcdException exception, IMessage? asked = null)
+    public Task Respond(HttpContext context, EtcdException exception, IMessage? asked = null)
     {
         var status = new Status(exception.Error.Code, exception.Error.Text);
         if (AuditInterceptor.IsRefusal(status))
@@ -33,7 +33,7 @@ internal sealed class RefusedRequests(Callers callers, ILogger<RefusedRequests> 
             catch (Exception notWritten)
             {
                 // As with gRPC calls, a request that cannot be audited does not get its response.
-                AuditInterceptor.TellNotWritten(logger, notWritten.Message);
+                AuditInterceptor.LogNotWritten(logger, notWritten.Message);
                 status = new Status(EtcdError.Timeout.Code, EtcdError.Timeout.Text);
             }
         }

@@ -66,7 +66,7 @@ internal static class ImportCommand
         EtcdEndpoint from, string directory, bool asSnapshot, bool authDisabled, CancellationToken cancellationToken)
     {
         using var made = NewDataDirectory.Begin(directory);
-        made.TellOfRemains();
+        made.ReportRemains();
         var import = new DirectoryImport(from, made, asSnapshot, authDisabled, TimeProvider.System);
         var restored = await ConsoleProgress.Run(progress => Task.Run(() => import.Run(progress, cancellationToken), cancellationToken));
         cancellationToken.ThrowIfCancellationRequested();

@@ -34,7 +34,7 @@ internal static class ServeCommand
         return new StandardError(Settings.LogFormatOf(Given("--log-format"), Given("--config-file"), Environment.GetEnvironmentVariables()));
 
         string? Given(string option) => parsed.Tokens.Zip(parsed.Tokens.Skip(1))
-            .LastOrDefault(pair => pair.First.Type == TokenType.Option && pair.First.Value == option && pair.Second.Type == TokenType.Argument).Second?.Value;
+            .LastOrDefault(keyValue => keyValue.First.Type == TokenType.Option && keyValue.First.Value == option && keyValue.Second.Type == TokenType.Argument).Second?.Value;
     }
 
     /// <summary>Gives a command the server's flags and action.</summary>

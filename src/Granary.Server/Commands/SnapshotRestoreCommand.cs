@@ -42,7 +42,7 @@ internal static class SnapshotRestoreCommand
             var serving = member.Check(parsed);
             var restore = new Restore(path, parsed.GetValue(skipHash), parsed.GetValue(authDisabled), parsed.GetValue(bump));
             using var made = NewDataDirectory.Begin(target);
-            made.TellOfRemains();
+            made.ReportRemains();
             var restored = await ConsoleProgress.Run(progress => Task.Run(() => restore.Into(made.Unfinished, progress, cancellationToken), cancellationToken));
             cancellationToken.ThrowIfCancellationRequested();
             made.Complete();

@@ -93,7 +93,7 @@ internal static class Flags
             new("store-memory-bytes", "SIZE", "Memory for the store's write buffers and caches (default: 192MiB).",
                 (o, v) => o with { StoreMemoryBytes = StoreMemoryBytes(v) }, IsOwn: true),
             new("answer-memory-bytes", "SIZE", "Total memory for large responses. Further large responses wait (default: 1GiB, or a quarter of the available memory if that is less).",
-                (o, v) => o with { AnswerMemoryBytes = FlagValues.Bytes(v) }, IsOwn: true),
+                (o, v) => o with { ResponseMemoryBytes = FlagValues.Bytes(v) }, IsOwn: true),
         ]),
         new("Keyspace, history and watches",
         [
@@ -294,7 +294,7 @@ internal static class Flags
 
     // As in etcd, a cost outside bcrypt's range selects the default.
     private static int BcryptCost(string text) =>
-        FlagValues.Long(text) is >= Passwords.LeastCost and <= Passwords.MostCost and var cost ? (int)cost : Passwords.DefaultCost;
+        FlagValues.Long(text) is >= Passwords.LeastCost and <= Passwords.MaxCost and var cost ? (int)cost : Passwords.DefaultCost;
 
     /// <summary>Interprets the retention according to the mode.</summary>
     /// <exception cref="FormatException">The retention is invalid.</exception>

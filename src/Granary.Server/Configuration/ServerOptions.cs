@@ -21,7 +21,7 @@ internal sealed record ServerOptions
     public PostgresOptions Postgres { get; init; } = new() { ConnectionString = "" };
 
     /// <summary>The timeout for a write to a shared log; null if this process has its own log.</summary>
-    public TimeSpan? WriteTimeout => Engine == Engine.Postgres ? Postgres.ProofTimeout : null;
+    public TimeSpan? WriteTimeout => Engine == Engine.Postgres ? Postgres.RequestTimeout : null;
 
     public IReadOnlyList<ListenUrl> ListenClientUrls { get; init; } = [ListenUrl.Default];
 
@@ -128,7 +128,7 @@ internal sealed record ServerOptions
     public int WatchStreamBufferBytes { get; init; } = 1 << 20;
 
     /// <summary>The memory budget for large responses, beyond which further ones wait: 1 GiB, or a quarter of the machine's memory if that is less.</summary>
-    public long AnswerMemoryBytes { get; init; } = Math.Min(1L << 30, GC.GetGCMemoryInfo().TotalAvailableMemoryBytes / 4);
+    public long ResponseMemoryBytes { get; init; } = Math.Min(1L << 30, GC.GetGCMemoryInfo().TotalAvailableMemoryBytes / 4);
 
     /// <summary>The memory for the store's caches and write buffers, in bytes.</summary>
     public long StoreMemoryBytes { get; init; } = RocksStoreOptions.DefaultMemoryBytes;

@@ -269,7 +269,7 @@ internal static class Settings
         try
         {
             var connectionString = options.Engine == Engine.Postgres ? PostgresConnectionString.Normalize(postgres.ConnectionString, environment) : "";
-            return options with { Postgres = postgres with { ConnectionString = connectionString, ProofTimeout = TimeSpan.FromSeconds(5) + (2 * postgres.LeaseTime) } };
+            return options with { Postgres = postgres with { ConnectionString = connectionString, RequestTimeout = TimeSpan.FromSeconds(5) + (2 * postgres.LeaseTime) } };
         }
         catch (FormatException exception)
         {

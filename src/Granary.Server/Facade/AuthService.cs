@@ -109,7 +109,7 @@ internal sealed class AuthService(
 
     private async Task<string> LogIn(AuthenticateRequest request, CancellationToken cancellationToken)
     {
-        await leading.Prove(cancellationToken);
+        await leading.ConfirmLeadership(cancellationToken);
         while (true)
         {
             var user = FindUser(replica.State.Auth, request.Name);
@@ -145,7 +145,7 @@ internal sealed class AuthService(
     {
         try
         {
-            await leading.Prove(context.CancellationToken);
+            await leading.ConfirmLeadership(context.CancellationToken);
             var response = read(replica.State.Auth, callers.Of(context));
             setHeader(response, member.NewHeader());
             return response;
@@ -162,7 +162,7 @@ internal sealed class AuthService(
         try
         {
             EtcdException.ThrowIf(CheckPassword(request));
-            await leading.Prove(context.CancellationToken);
+            await leading.ConfirmLeadership(context.CancellationToken);
             var caller = callers.Of(context);
             size.Check(request);
 

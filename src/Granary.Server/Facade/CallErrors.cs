@@ -6,7 +6,7 @@ using Grpc.Core;
 namespace Granary.Server.Facade;
 
 /// <summary>Maps the exception that ends a call to the status that etcd would return.</summary>
-internal sealed partial class CallErrors(LastingCalls lasting, ILogger<CallErrors> logger)
+internal sealed partial class CallErrors(LongRunningCalls longRunning, ILogger<CallErrors> logger)
 {
     /// <summary>The message for an internal error. The details are only logged.</summary>
     public const string InternalError = "etcdserver: internal error, see the server's log";
@@ -67,7 +67,7 @@ internal sealed partial class CallErrors(LastingCalls lasting, ILogger<CallError
                 return Of(etcd.Error);
 
             // Fail immediately, so that the client tries another member, or reconnects from the revision that it has reached.
-            case OperationCanceledException when !context.CancellationToken.IsCancellationRequested && lasting.AreEnding:
+            case OperationCanceledException when !context.CancellationToken.IsCancellationRequested && longRunning.AreEnding:
                 return Of(EtcdError.Stopped);
 
             case OperationCanceledException:

@@ -18,7 +18,7 @@ internal sealed class ClusterService(Callers callers, ICommitLog log, Leading le
         {
             if (request.Linearizable)
             {
-                await leading.Prove(context.CancellationToken);
+                await leading.ConfirmLeadership(context.CancellationToken);
             }
 
             callers.User(context);
@@ -43,7 +43,7 @@ internal sealed class ClusterService(Callers callers, ICommitLog log, Leading le
                     StatusCode.Unimplemented, "etcdserver: this server is a cluster of its own and takes no further members: several share a log with --engine=postgres"));
             }
 
-            await leading.Prove(context.CancellationToken);
+            await leading.ConfirmLeadership(context.CancellationToken);
             var added = await members.Add(request.PeerURLs, request.IsLearner);
             return new MemberAddResponse { Header = member.Complete(new ResponseHeader()), Member = added, Members = { await members.List(mustBeNew: true) } };
         }
@@ -58,7 +58,7 @@ internal sealed class ClusterService(Callers callers, ICommitLog log, Leading le
         try
         {
             callers.Admin(context);
-            await leading.Prove(context.CancellationToken);
+            await leading.ConfirmLeadership(context.CancellationToken);
             await members.Remove(request.ID);
             return new MemberRemoveResponse { Header = member.Complete(new ResponseHeader()), Members = { await members.List(mustBeNew: true) } };
         }
@@ -75,7 +75,7 @@ internal sealed class ClusterService(Callers callers, ICommitLog log, Leading le
             var caller = callers.Admin(context);
             if (members.AreShared)
             {
-                await leading.Prove(context.CancellationToken);
+                await leading.ConfirmLeadership(context.CancellationToken);
                 await members.SetPeerUrls(request.ID, request.PeerURLs);
             }
             else
@@ -97,7 +97,7 @@ internal sealed class ClusterService(Callers callers, ICommitLog log, Leading le
         try
         {
             callers.Admin(context);
-            await leading.Prove(context.CancellationToken);
+            await leading.ConfirmLeadership(context.CancellationToken);
             await members.Promote(request.ID, context.CancellationToken);
             return new MemberPromoteResponse { Header = member.Complete(new ResponseHeader()), Members = { await members.List(mustBeNew: true) } };
         }

@@ -10,7 +10,7 @@ namespace Granary.Server.Facade;
 
 /// <summary>The Election service. The leader is the owner of the oldest key under the election's name, and that key's value is its proclamation.</summary>
 internal sealed class ElectionService(
-    Callers callers, Keyspace keyspace, KvService kv, Watches watches, Waiting waiting, LastingCalls lasting, ConcurrencyErrors errors) : Election.ElectionBase
+    Callers callers, Keyspace keyspace, KvService kv, Watches watches, Waiting waiting, LongRunningCalls longRunning, ConcurrencyErrors errors) : Election.ElectionBase
 {
     private const string NoLeaderField = "\"leader\" field must be provided";
 
@@ -18,7 +18,7 @@ internal sealed class ElectionService(
     {
         try
         {
-            using var ended = lasting.Begin(context);
+            using var ended = longRunning.Begin(context);
             var cancellationToken = ended.Token;
             var caller = callers.Of(context);
             var lease = await waiting.Lease(request.Lease, caller, cancellationToken);
@@ -91,7 +91,7 @@ internal sealed class ElectionService(
 
     public override async Task Observe(LeaderRequest request, IServerStreamWriter<LeaderResponse> responseStream, ServerCallContext context)
     {
-        using var ended = lasting.Begin(context);
+        using var ended = longRunning.Begin(context);
         try
         {
             var responses = responseStream.Metered(context);

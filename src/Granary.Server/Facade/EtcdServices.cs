@@ -34,7 +34,7 @@ internal static class EtcdServices
         services.AddSingleton<Leading>();
         services.AddSingleton<Members>();
         services.AddSingleton<RequestSize>();
-        services.AddSingleton<LastingCalls>();
+        services.AddSingleton<LongRunningCalls>();
         services.AddSingleton<CallErrors>();
         services.AddSingleton<Alarms>();
         services.AddSingleton<Quota>();

@@ -27,23 +27,23 @@ internal sealed class GrainRouter(IGrainFactory grains, RangeWriters writers, Ke
 
     /// <summary>Reads on this silo.</summary>
     /// <param name="key">The first key that is read.</param>
-    /// <param name="share">The reservation for a response that may be large. If the budget is exhausted, the read is retried once memory is available.</param>
+    /// <param name="reservation">The reservation for a response that may be large. If the budget is exhausted, the read is retried once memory is available.</param>
     /// <param name="read">Performs the read; returns null if there is no memory for the response.</param>
     /// <param name="cancellationToken">The call's cancellation token.</param>
     /// <exception cref="EtcdException">This silo is stopping, or the other silos have declared it dead.</exception>
-    public async ValueTask<T> Read<T>(ByteString key, AnswerShare? share, Func<IKeyRangeReaderGrain, ValueTask<T?>> read, CancellationToken cancellationToken)
+    public async ValueTask<T> Read<T>(ByteString key, ResponseReservation? reservation, Func<IKeyRangeReaderGrain, ValueTask<T?>> read, CancellationToken cancellationToken)
         where T : class
     {
         var reader = Reader(key);
-        var answer = await read(reader);
-        if (answer is null)
+        var response = await read(reader);
+        if (response is null)
         {
-            await share!.Take(cancellationToken);
-            answer = (await read(reader))!;
+            await reservation!.Take(cancellationToken);
+            response = (await read(reader))!;
         }
 
         ThrowIfOut();
-        return answer;
+        return response;
     }
 
     /// <summary>Reads one key on this silo.</summary>
@@ -51,14 +51,14 @@ internal sealed class GrainRouter(IGrainFactory grains, RangeWriters writers, Ke
     public RangeResponse ReadKey(RangeRequest request, Caller caller, CancellationToken cancellationToken)
     {
         _ = Reader(request.Key);
-        var answer = keys.Range(request, caller, cancellationToken);
+        var response = keys.Range(request, caller, cancellationToken);
         ThrowIfOut();
-        return answer;
+        return response;
     }
 
     /// <inheritdoc cref="IKeyRangeReaderGrain.ReadChunk"/>
-    public ValueTask<RangeChunk> ReadChunk(RangeRequest request, Caller caller, ByteString from, int maxPairs, CancellationToken cancellationToken) =>
-        Read<RangeChunk>(from, null, async reader => await reader.ReadChunk(request, caller, from, maxPairs, cancellationToken), cancellationToken);
+    public ValueTask<RangeChunk> ReadChunk(RangeRequest request, Caller caller, ByteString from, int maxKeyValues, CancellationToken cancellationToken) =>
+        Read<RangeChunk>(from, null, async reader => await reader.ReadChunk(request, caller, from, maxKeyValues, cancellationToken), cancellationToken);
 
     public IRangeWriter Writer(Leader leader, ByteString key)
     {

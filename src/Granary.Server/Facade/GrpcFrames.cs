@@ -10,19 +10,19 @@ internal static class GrpcFrames
     public const int HeaderBytes = 5;
 
     // A message up to this size is written as one chunk. Kestrel takes a lock for each chunk, and uses blocks of 4 KiB.
-    private const int MaxPieceBytes = 1 << 10;
+    private const int MaxChunkBytes = 1 << 10;
 
     /// <summary>Writes a message, not compressed.</summary>
     public static void Write(IBufferWriter<byte> target, IMessage message)
     {
         var size = message.CalculateSize();
-        var isSmall = size <= MaxPieceBytes;
-        var piece = target.GetSpan(HeaderBytes + (isSmall ? size : 0));
-        piece[0] = 0;
-        BinaryPrimitives.WriteInt32BigEndian(piece[1..], size);
+        var isSmall = size <= MaxChunkBytes;
+        var chunk = target.GetSpan(HeaderBytes + (isSmall ? size : 0));
+        chunk[0] = 0;
+        BinaryPrimitives.WriteInt32BigEndian(chunk[1..], size);
         if (isSmall)
         {
-            message.WriteTo(piece.Slice(HeaderBytes, size));
+            message.WriteTo(chunk.Slice(HeaderBytes, size));
             target.Advance(HeaderBytes + size);
         }
         else

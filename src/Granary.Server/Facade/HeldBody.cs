@@ -7,11 +7,11 @@ namespace Granary.Server.Facade;
 
 /// <summary>A response body that is buffered until <see cref="Send"/> transmits it at the client's pace.</summary>
 /// <param name="inner">The body that the client gets.</param>
-/// <param name="share">The response's reservation. Its encoded key-values, if any, are appended to the message that the library
+/// <param name="reservation">The response's reservation. Its encoded key-values, if any, are appended to the message that the library
 /// writes.</param>
-internal sealed class HeldBody(IHttpResponseBodyFeature inner, AnswerShare share) : IHttpResponseBodyFeature
+internal sealed class HeldBody(IHttpResponseBodyFeature inner, ResponseReservation reservation) : IHttpResponseBodyFeature
 {
-    private readonly HoldingWriter _writer = new(inner.Writer, share.NewPieces());
+    private readonly HoldingWriter _writer = new(inner.Writer, reservation.NewChunks());
 
     public PipeWriter Writer => _writer;
 
@@ -21,15 +21,15 @@ internal sealed class HeldBody(IHttpResponseBodyFeature inner, AnswerShare share
     /// <exception cref="OperationCanceledException">The client has disconnected, or is not reading.</exception>
     public async Task Send(HttpContext context)
     {
-        var pairs = _writer.Held.Bytes > 0 ? share.Pairs : null;
-        if (pairs is not null)
+        var keyValues = _writer.Held.Bytes > 0 ? reservation.Pairs : null;
+        if (keyValues is not null)
         {
-            Lengthen(_writer.Held.Start, pairs.Bytes);
+            Lengthen(_writer.Held.Start, keyValues.Bytes);
         }
 
-        if (await Send(_writer.Held, context) && pairs is not null)
+        if (await Send(_writer.Held, context) && keyValues is not null)
         {
-            await Send(pairs, context);
+            await Send(keyValues, context);
         }
     }
 
@@ -50,12 +50,12 @@ internal sealed class HeldBody(IHttpResponseBodyFeature inner, AnswerShare share
     }
 
     // Returns false if the client accepts no more data.
-    private async Task<bool> Send(AnswerPieces pieces, HttpContext context)
+    private async Task<bool> Send(ResponseChunks chunks, HttpContext context)
     {
-        foreach (var piece in pieces.Take())
+        foreach (var chunk in chunks.Take())
         {
-            var sending = inner.Writer.WriteAsync(piece, context.RequestAborted).AsTask();
-            await LargeAnswers.GetsOn(sending, context);
+            var sending = inner.Writer.WriteAsync(chunk, context.RequestAborted).AsTask();
+            await LargeResponses.GetsOn(sending, context);
             if ((await sending).IsCompleted)
             {
                 return false;
@@ -65,9 +65,9 @@ internal sealed class HeldBody(IHttpResponseBodyFeature inner, AnswerShare share
         return true;
     }
 
-    private sealed class HoldingWriter(PipeWriter outer, AnswerPieces held) : PipeWriter
+    private sealed class HoldingWriter(PipeWriter outer, ResponseChunks held) : PipeWriter
     {
-        public AnswerPieces Held => held;
+        public ResponseChunks Held => held;
 
         public override bool CanGetUnflushedBytes => true;
 

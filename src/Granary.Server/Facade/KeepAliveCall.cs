@@ -39,7 +39,7 @@ internal sealed class KeepAliveCall(Func<Caller> findCaller, GrainRouter router,
                 }
                 while (_batch.Count < MaxBatch && next.IsCompletedSuccessfully && await next);
 
-                await AnswerAll(responses, ended.Token);
+                await RespondToAll(responses, ended.Token);
                 _batch.Clear();
             }
         }
@@ -51,25 +51,25 @@ internal sealed class KeepAliveCall(Func<Caller> findCaller, GrainRouter router,
         }
     }
 
-    private async Task AnswerAll(IServerStreamWriter<LeaseKeepAliveResponse> responses, CancellationToken cancellationToken)
+    private async Task RespondToAll(IServerStreamWriter<LeaseKeepAliveResponse> responses, CancellationToken cancellationToken)
     {
         try
         {
-            await Answer(_batch, responses, cancellationToken);
+            await Respond(_batch, responses, cancellationToken);
         }
         catch (EtcdException exception) when (exception.Error == EtcdError.PermissionDenied && _batch.Count > 1)
         {
             // Only the first denied request ends the call; the requests before it still get responses.
             foreach (var id in _batch)
             {
-                await Answer([id], responses, cancellationToken);
+                await Respond([id], responses, cancellationToken);
             }
         }
     }
 
     /// <summary>Renews leases in the grains of all slots concurrently, and responds in request order.</summary>
     /// <exception cref="EtcdException">One renewal was rejected, and no response was written.</exception>
-    private async Task Answer(List<long> batch, IServerStreamWriter<LeaseKeepAliveResponse> responses, CancellationToken cancellationToken)
+    private async Task Respond(List<long> batch, IServerStreamWriter<LeaseKeepAliveResponse> responses, CancellationToken cancellationToken)
     {
         var renewals = await Renew(batch, cancellationToken);
         var headers = new ResponseHeader?[LeaseGrainKey.Slots];
@@ -79,13 +79,13 @@ internal sealed class KeepAliveCall(Func<Caller> findCaller, GrainRouter router,
             var slot = LeaseGrainKey.SlotOf(batch[i]);
             var renewal = renewals[slot];
             responses.WriteOptions = i == batch.Count - 1 ? Flushed : Unflushed;
-            var answer = new LeaseKeepAliveResponse
+            var response = new LeaseKeepAliveResponse
             {
                 Header = headers[slot] ??= member.Complete(new ResponseHeader { Revision = renewal.Revision }),
                 ID = batch[i],
                 TTL = renewal.TtlSeconds[ofSlot[slot]++],
             };
-            await responses.WriteAsync(answer, cancellationToken);
+            await responses.WriteAsync(response, cancellationToken);
         }
     }
 

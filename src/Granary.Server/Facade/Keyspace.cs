@@ -12,31 +12,31 @@ internal sealed class Keyspace(GrainRouter router, Leading leading, Member membe
 {
     /// <summary>A range request whose response is known to be small.</summary>
     public Task<RangeResponse> Range(RangeRequest request, Caller caller, CancellationToken cancellationToken) =>
-        Range(request, caller, share: null, cancellationToken);
+        Range(request, caller, reservation: null, cancellationToken);
 
     /// <param name="request">The validated request.</param>
     /// <param name="caller">The caller's identity.</param>
-    /// <param name="share">The reservation for a response that may be large.</param>
+    /// <param name="reservation">The reservation for a response that may be large.</param>
     /// <param name="cancellationToken">The call's cancellation token.</param>
-    public async Task<RangeResponse> Range(RangeRequest request, Caller caller, AnswerShare? share, CancellationToken cancellationToken)
+    public async Task<RangeResponse> Range(RangeRequest request, Caller caller, ResponseReservation? reservation, CancellationToken cancellationToken)
     {
         if (!request.Serializable)
         {
-            await leading.Prove(cancellationToken);
+            await leading.ConfirmLeadership(cancellationToken);
         }
 
         var response = request.RangeEnd.IsEmpty
             ? router.ReadKey(request, caller, cancellationToken)
-            : await router.Read(request.Key, share, reader => reader.Range(request, caller, share, cancellationToken), cancellationToken);
+            : await router.Read(request.Key, reservation, reader => reader.Range(request, caller, reservation, cancellationToken), cancellationToken);
         member.Complete(response.Header);
         return response;
     }
 
     /// <summary>The keys that are attached to a lease.</summary>
-    public async Task<IReadOnlyList<ByteString>> AttachedKeys(long lease, Caller caller, AnswerShare share, CancellationToken cancellationToken)
+    public async Task<IReadOnlyList<ByteString>> AttachedKeys(long lease, Caller caller, ResponseReservation reservation, CancellationToken cancellationToken)
     {
-        await leading.Prove(cancellationToken);
-        return await router.Read(KeyRange.All.Start, share, reader => reader.AttachedKeys(lease, caller, share, cancellationToken), cancellationToken);
+        await leading.ConfirmLeadership(cancellationToken);
+        return await router.Read(KeyRange.All.Start, reservation, reader => reader.AttachedKeys(lease, caller, reservation, cancellationToken), cancellationToken);
     }
 
     public async Task<PutResponse> Put(PutRequest request, Caller caller, CancellationToken cancellationToken)
@@ -50,36 +50,36 @@ internal sealed class Keyspace(GrainRouter router, Leading leading, Member membe
 
     /// <summary>A deletion whose response is known to be small.</summary>
     public Task<DeleteRangeResponse> DeleteRange(DeleteRangeRequest request, Caller caller, CancellationToken cancellationToken) =>
-        DeleteRange(request, caller, share: null, cancellationToken);
+        DeleteRange(request, caller, reservation: null, cancellationToken);
 
-    /// <inheritdoc cref="Range(RangeRequest, Caller, AnswerShare?, CancellationToken)"/>
-    public Task<DeleteRangeResponse> DeleteRange(DeleteRangeRequest request, Caller caller, AnswerShare? share, CancellationToken cancellationToken) =>
+    /// <inheritdoc cref="Range(RangeRequest, Caller, ResponseReservation?, CancellationToken)"/>
+    public Task<DeleteRangeResponse> DeleteRange(DeleteRangeRequest request, Caller caller, ResponseReservation? reservation, CancellationToken cancellationToken) =>
         Write(
-            (leader, share) => router.SoleWriter(leader, RangesTouched.By(request, router.Map)) is { } range
-                ? range.DeleteRange(request, caller, share, cancellationToken)
-                : router.Keyspace(leader).DeleteRange(request, caller, share, cancellationToken),
+            (leader, reservation) => router.SoleWriter(leader, RangesTouched.By(request, router.Map)) is { } range
+                ? range.DeleteRange(request, caller, reservation, cancellationToken)
+                : router.Keyspace(leader).DeleteRange(request, caller, reservation, cancellationToken),
             static response => response.Header,
-            share,
+            reservation,
             cancellationToken);
 
     /// <summary>A txn whose response is known to be small.</summary>
     public Task<TxnResponse> Txn(TxnRequest request, Caller caller, CancellationToken cancellationToken) =>
-        Txn(request, caller, share: null, cancellationToken);
+        Txn(request, caller, reservation: null, cancellationToken);
 
-    /// <inheritdoc cref="Range(RangeRequest, Caller, AnswerShare?, CancellationToken)"/>
-    public async Task<TxnResponse> Txn(TxnRequest request, Caller caller, AnswerShare? share, CancellationToken cancellationToken)
+    /// <inheritdoc cref="Range(RangeRequest, Caller, ResponseReservation?, CancellationToken)"/>
+    public async Task<TxnResponse> Txn(TxnRequest request, Caller caller, ResponseReservation? reservation, CancellationToken cancellationToken)
     {
         if (!IsReadOnly(request))
         {
-            return await Write(request, caller, share, cancellationToken);
+            return await Write(request, caller, reservation, cancellationToken);
         }
 
         if (!IsSerializable(request))
         {
-            await leading.Prove(cancellationToken);
+            await leading.ConfirmLeadership(cancellationToken);
         }
 
-        var response = await router.Read(FirstKey(request), share, reader => reader.Txn(request, caller, share, cancellationToken), cancellationToken);
+        var response = await router.Read(FirstKey(request), reservation, reader => reader.Txn(request, caller, reservation, cancellationToken), cancellationToken);
         member.Complete(response.Header);
         return response;
     }
@@ -91,7 +91,7 @@ internal sealed class Keyspace(GrainRouter router, Leading leading, Member membe
         if (!leader.IsOwn)
         {
             // A compaction has no revision of its own to wait for, so use the read barrier.
-            await leading.Prove(cancellationToken);
+            await leading.ConfirmLeadership(cancellationToken);
         }
 
         member.Complete(response.Header);
@@ -150,32 +150,32 @@ internal sealed class Keyspace(GrainRouter router, Leading leading, Member membe
         _ => false,
     };
 
-    private Task<TxnResponse> Write(TxnRequest request, Caller caller, AnswerShare? share, CancellationToken cancellationToken) =>
+    private Task<TxnResponse> Write(TxnRequest request, Caller caller, ResponseReservation? reservation, CancellationToken cancellationToken) =>
         Write(
-            (leader, share) => router.SoleWriter(leader, RangesTouched.By(request, router.Map)) is { } range
-                ? range.Txn(request, caller, share, cancellationToken)
-                : router.Keyspace(leader).Txn(request, caller, share, cancellationToken),
+            (leader, reservation) => router.SoleWriter(leader, RangesTouched.By(request, router.Map)) is { } range
+                ? range.Txn(request, caller, reservation, cancellationToken)
+                : router.Keyspace(leader).Txn(request, caller, reservation, cancellationToken),
             static response => response.Header,
-            share,
+            reservation,
             cancellationToken);
 
     /// <summary>Performs a write whose response may be large. Nothing is written until memory for the response is available.</summary>
     private async Task<T> Write<T>(
-        Func<Leader, AnswerShare?, ValueTask<T?>> write, Func<T, ResponseHeader> header, AnswerShare? share, CancellationToken cancellationToken)
+        Func<Leader, ResponseReservation?, ValueTask<T?>> write, Func<T, ResponseHeader> header, ResponseReservation? reservation, CancellationToken cancellationToken)
         where T : class
     {
         while (true)
         {
             // A reservation covers this member's memory, so it is not passed to a remote leader.
             var leader = await leading.Reach(cancellationToken);
-            if (await leading.Written(leader, write(leader, leader.IsOwn ? share : null)) is { } response)
+            if (await leading.Written(leader, write(leader, leader.IsOwn ? reservation : null)) is { } response)
             {
                 await leading.SeenRevision(leader, header(response).Revision, cancellationToken);
                 member.Complete(header(response));
                 return response;
             }
 
-            await share!.Take(cancellationToken);
+            await reservation!.Take(cancellationToken);
         }
     }
 

@@ -14,22 +14,22 @@ namespace Granary.Server.Facade;
 
 /// <summary>The KV service: validates requests and passes them to the keyspace with the call's token.</summary>
 internal sealed class KvService(
-    Callers callers, Keyspace keyspace, GrainRouter router, Leading leading, Member member, RequestSize size, Quota quota, AnswerBudget budget, CallErrors errors, ServerOptions options) : KV.KVBase
+    Callers callers, Keyspace keyspace, GrainRouter router, Leading leading, Member member, RequestSize size, Quota quota, ResponseBudget budget, CallErrors errors, ServerOptions options) : KV.KVBase
 {
     public override async Task<RangeResponse> Range(RangeRequest request, ServerCallContext context)
     {
         CallErrors.ThrowIf(RequestChecks.Check(request) ?? OfLearner(request, context));
         using var span = GrainTrace.StartCall(request.RangeEnd.IsEmpty ? "KeyReads/Range" : "IKeyRangeReaderGrain/Range");
-        var share = request.RangeEnd.IsEmpty || request.CountOnly ? null : LargeAnswers.Share(budget, context, RangeEvaluation.IsAsRead(request));
+        var reservation = request.RangeEnd.IsEmpty || request.CountOnly ? null : LargeResponses.Share(budget, context, RangeEvaluation.IsAsRead(request));
         try
         {
-            var response = await keyspace.Range(request, callers.Of(context), share, context.CancellationToken);
-            LargeAnswers.Hold(context, share);
+            var response = await keyspace.Range(request, callers.Of(context), reservation, context.CancellationToken);
+            LargeResponses.Hold(context, reservation);
             return response;
         }
         catch (Exception exception)
         {
-            share?.Dispose();
+            reservation?.Dispose();
             throw await errors.Map(exception, context);
         }
     }
@@ -42,7 +42,7 @@ internal sealed class KvService(
         {
             if (!request.Serializable)
             {
-                await leading.Prove(context.CancellationToken);
+                await leading.ConfirmLeadership(context.CancellationToken);
             }
 
             await new RangeStreaming(router, member, options).Run(request, callers.Of(context), responseStream.Metered(context), context.CancellationToken);
@@ -77,18 +77,18 @@ internal sealed class KvService(
     {
         CallErrors.ThrowIf(RequestChecks.Check(request));
         using var span = GrainTrace.StartCall("IKeyRangeGrain/DeleteRange");
-        var share = request.PrevKv && !request.RangeEnd.IsEmpty ? LargeAnswers.Share(budget, context) : null;
+        var reservation = request.PrevKv && !request.RangeEnd.IsEmpty ? LargeResponses.Share(budget, context) : null;
         try
         {
             var caller = callers.Of(context);
             size.Check(request);
-            var response = await keyspace.DeleteRange(request, caller, share, context.CancellationToken);
-            LargeAnswers.Hold(context, share);
+            var response = await keyspace.DeleteRange(request, caller, reservation, context.CancellationToken);
+            LargeResponses.Hold(context, reservation);
             return response;
         }
         catch (Exception exception)
         {
-            share?.Dispose();
+            reservation?.Dispose();
             throw await errors.Map(exception, context);
         }
     }
@@ -96,20 +96,20 @@ internal sealed class KvService(
     public override async Task<TxnResponse> Txn(TxnRequest request, ServerCallContext context)
     {
         using var span = GrainTrace.StartCall("IKeyRangeGrain/Txn");
-        var share = Keyspace.Reads(request) ? LargeAnswers.Share(budget, context) : null;
+        var reservation = Keyspace.Reads(request) ? LargeResponses.Share(budget, context) : null;
         try
         {
             await CheckQuota(Quota.CostOf(request), context);
             CallErrors.ThrowIf(RequestChecks.Check(request, options.MaxTxnOps));
             var caller = callers.Of(context);
             CheckSize(request);
-            var response = await keyspace.Txn(request, caller, share, context.CancellationToken);
-            LargeAnswers.Hold(context, share);
+            var response = await keyspace.Txn(request, caller, reservation, context.CancellationToken);
+            LargeResponses.Hold(context, reservation);
             return response;
         }
         catch (Exception exception)
         {
-            share?.Dispose();
+            reservation?.Dispose();
             throw await errors.Map(exception, context);
         }
     }

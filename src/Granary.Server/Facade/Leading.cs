@@ -14,23 +14,23 @@ internal sealed class Leading(ILeadership leadership, ICommitLog log, ReadBarrie
 {
     private static readonly TimeSpan RetryInterval = TimeSpan.FromMilliseconds(20);
 
-    private readonly TimeSpan? _patience = options.WriteTimeout;
+    private readonly TimeSpan? _timeout = options.WriteTimeout;
 
     /// <inheritdoc cref="ILeadership.IsLearner"/>
     public bool IsLearner => leadership.IsLearner;
 
     /// <summary>Returns once local reads are linearizable: they reflect every response that was sent before this call.</summary>
     /// <exception cref="EtcdException">Leadership could not be confirmed in time.</exception>
-    public ValueTask Prove(CancellationToken cancellationToken) =>
-        leadership.Leader.IsOwn ? log.Prove(cancellationToken) : new(barrier.Pass(cancellationToken));
+    public ValueTask ConfirmLeadership(CancellationToken cancellationToken) =>
+        leadership.Leader.IsOwn ? log.ConfirmLeadership(cancellationToken) : new(barrier.Pass(cancellationToken));
 
-    /// <inheritdoc cref="ILeadership.Reachable"/>
-    public ValueTask<Leader> Reach(CancellationToken cancellationToken) => leadership.Reachable(cancellationToken);
+    /// <inheritdoc cref="ILeadership.WaitForLeader"/>
+    public ValueTask<Leader> Reach(CancellationToken cancellationToken) => leadership.WaitForLeader(cancellationToken);
 
     /// <summary>Awaits the result of a call to the leader.</summary>
     /// <exception cref="EtcdException">The leader's term has ended; the call may still take effect.</exception>
     /// <exception cref="TimeoutException">The leader does not respond; the call may still take effect.</exception>
-    public ValueTask<T> Written<T>(Leader leader, ValueTask<T> call) => _patience is null || call.IsCompletedSuccessfully ? call : Await(leader, call);
+    public ValueTask<T> Written<T>(Leader leader, ValueTask<T> call) => _timeout is null || call.IsCompletedSuccessfully ? call : Await(leader, call);
 
     /// <summary>Makes an idempotent call to the leader. If its term ends meanwhile, the call is retried on the next leader, within the write timeout.</summary>
     /// <exception cref="EtcdException">The call was rejected, or no leader was available in time.</exception>
@@ -44,7 +44,7 @@ internal sealed class Leading(ILeadership leadership, ICommitLog log, ReadBarrie
             {
                 return await Written(leader, call(leader));
             }
-            catch (EtcdException exception) when ((exception.Error == EtcdError.LeaderChanged || exception.OutcomeUnknown) && Stopwatch.GetElapsedTime(start) < _patience)
+            catch (EtcdException exception) when ((exception.Error == EtcdError.LeaderChanged || exception.OutcomeUnknown) && Stopwatch.GetElapsedTime(start) < _timeout)
             {
                 await Task.Delay(RetryInterval, cancellationToken);
             }
@@ -54,19 +54,19 @@ internal sealed class Leading(ILeadership leadership, ICommitLog log, ReadBarrie
     /// <summary>Waits until this member has applied what a call to the leader changed or read, so that the next local read sees it.</summary>
     /// <exception cref="EtcdException">This member is lagging or out of disk space. The call has still taken effect.</exception>
     public ValueTask SeenRevision(Leader leader, long revision, CancellationToken cancellationToken) =>
-        leader.IsOwn ? default : Seen(token => leadership.CaughtRevision(revision, token), cancellationToken);
+        leader.IsOwn ? default : Seen(token => leadership.WaitForRevision(revision, token), cancellationToken);
 
     /// <inheritdoc cref="SeenRevision"/>
     public ValueTask SeenIndex(Leader leader, long index, CancellationToken cancellationToken) =>
-        leader.IsOwn ? default : Seen(token => leadership.Caught(index, token), cancellationToken);
+        leader.IsOwn ? default : Seen(token => leadership.WaitForApplied(index, token), cancellationToken);
 
     private async ValueTask Seen(Func<CancellationToken, ValueTask> caught, CancellationToken cancellationToken)
     {
-        using var tooLate = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
-        tooLate.CancelAfter(_patience!.Value);
+        using var deadline = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
+        deadline.CancelAfter(_timeout!.Value);
         try
         {
-            await caught(tooLate.Token);
+            await caught(deadline.Token);
         }
         catch (OperationCanceledException) when (!cancellationToken.IsCancellationRequested)
         {
@@ -84,9 +84,9 @@ internal sealed class Leading(ILeadership leadership, ICommitLog log, ReadBarrie
         {
             try
             {
-                return await task.WaitAsync(_patience!.Value, over);
+                return await task.WaitAsync(_timeout!.Value, over);
             }
-            catch (TimeoutException) when (!task.IsCompleted && ReferenceEquals(leadership.Leader, leader) && leadership.IsHeard)
+            catch (TimeoutException) when (!task.IsCompleted && ReferenceEquals(leadership.Leader, leader) && leadership.IsLeaderAlive)
             {
                 // A slow call may continue for as long as its leader remains the leader.
             }
@@ -100,7 +100,7 @@ internal sealed class Leading(ILeadership leadership, ICommitLog log, ReadBarrie
             }
             catch (OrleansException) when (!leader.IsOwn)
             {
-                leadership.NotReached(leader);
+                leadership.ReportUnreachable(leader);
                 throw new EtcdException(EtcdError.Timeout, outcomeUnknown: true);
             }
         }

@@ -11,7 +11,7 @@ internal sealed class LearnerCalls(RequestDelegate next, ILeadership leadership)
     /// <summary>The header in which etcd's Go client sends its version.</summary>
     public const string VersionHeader = "client-api-version";
 
-    private static readonly FrozenSet<string> Answered = FrozenSet.Create(
+    private static readonly FrozenSet<string> Served = FrozenSet.Create(
         $"/{KV.Descriptor.FullName}/{nameof(KV.KVBase.Range)}",
         $"/{KV.Descriptor.FullName}/{nameof(KV.KVBase.RangeStream)}",
         $"/{Maintenance.Descriptor.FullName}/{nameof(Maintenance.MaintenanceBase.Status)}",
@@ -20,7 +20,7 @@ internal sealed class LearnerCalls(RequestDelegate next, ILeadership leadership)
         $"/{Grpc.Health.V1.Health.Descriptor.FullName}/{nameof(Grpc.Health.V1.Health.HealthBase.Watch)}");
 
     /// <summary>Whether a learner serves the method with this path.</summary>
-    public static bool Answers(string path) => Answered.Contains(path);
+    public static bool Serves(string path) => Served.Contains(path);
 
     /// <summary>
     /// The error for a client version. etcd's Go client moves on to its next endpoint only if the status code is the one of its own release, and that
@@ -31,7 +31,7 @@ internal sealed class LearnerCalls(RequestDelegate next, ILeadership leadership)
 
     public Task Invoke(HttpContext context)
     {
-        if (!leadership.IsLearner || Answers(context.Request.Path.Value!))
+        if (!leadership.IsLearner || Serves(context.Request.Path.Value!))
         {
             return next(context);
         }

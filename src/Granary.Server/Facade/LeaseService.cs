@@ -17,10 +17,10 @@ internal sealed class LeaseService(
     GrainRouter router,
     Keyspace keyspace,
     Leading leading,
-    AnswerBudget budget,
+    ResponseBudget budget,
     Member member,
     Quota quota,
-    LastingCalls lasting,
+    LongRunningCalls longRunning,
     CallErrors errors,
     LeaseMetrics metrics)
     : Lease.LeaseBase
@@ -69,7 +69,7 @@ internal sealed class LeaseService(
     {
         try
         {
-            using var ended = lasting.Begin(context);
+            using var ended = longRunning.Begin(context);
             await new KeepAliveCall(() => callers.Of(context), router, leading, member, metrics).Run(requestStream.Metered(context), responseStream.Metered(context), ended);
         }
         catch (Exception exception) when (CallErrors.IsDeparture(exception, context))
@@ -85,15 +85,15 @@ internal sealed class LeaseService(
     public override async Task<LeaseTimeToLiveResponse> LeaseTimeToLive(LeaseTimeToLiveRequest request, ServerCallContext context)
     {
         using var span = GrainTrace.StartCall("ILeaseGrain/TimeToLive");
-        var share = request.Keys ? LargeAnswers.Share(budget, context) : null;
+        var reservation = request.Keys ? LargeResponses.Share(budget, context) : null;
         try
         {
             var caller = callers.Of(context);
             var response = await leading.Asked(leader => router.Lease(leader, request.ID).TimeToLive(request, caller, context.CancellationToken), context.CancellationToken);
-            if (share is not null && response.TTL >= 0)
+            if (reservation is not null && response.TTL >= 0)
             {
-                response.Keys.AddRange(await keyspace.AttachedKeys(request.ID, caller, share, context.CancellationToken));
-                LargeAnswers.Hold(context, share);
+                response.Keys.AddRange(await keyspace.AttachedKeys(request.ID, caller, reservation, context.CancellationToken));
+                LargeResponses.Hold(context, reservation);
             }
 
             member.Complete(response.Header);
@@ -101,7 +101,7 @@ internal sealed class LeaseService(
         }
         catch (Exception exception)
         {
-            share?.Dispose();
+            reservation?.Dispose();
             throw await errors.Map(exception, context);
         }
     }
@@ -112,7 +112,7 @@ internal sealed class LeaseService(
         try
         {
             var caller = callers.Of(context);
-            await leading.Prove(context.CancellationToken);
+            await leading.ConfirmLeadership(context.CancellationToken);
             var response = new LeaseLeasesResponse { Header = member.NewHeader() };
             var slots = await Task.WhenAll(Enumerable.Range(0, LeaseGrainKey.Slots).Select(slot =>
                 leading.Asked(leader => router.LeaseSlots(leader)[slot].Leases(caller, context.CancellationToken), context.CancellationToken).AsTask()));

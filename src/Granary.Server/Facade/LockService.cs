@@ -10,13 +10,13 @@ using Grpc.Core;
 namespace Granary.Server.Facade;
 
 /// <summary>The Lock service: a lock belongs to the oldest key below its name, for as long as that key's lease lives.</summary>
-internal sealed class LockService(Callers callers, Keyspace keyspace, KvService kv, Waiting waiting, LastingCalls lasting, ConcurrencyErrors errors) : Protos.Concurrency.Lock.LockBase
+internal sealed class LockService(Callers callers, Keyspace keyspace, KvService kv, Waiting waiting, LongRunningCalls longRunning, ConcurrencyErrors errors) : Protos.Concurrency.Lock.LockBase
 {
     public override async Task<LockResponse> Lock(LockRequest request, ServerCallContext context)
     {
         try
         {
-            using var ended = lasting.Begin(context);
+            using var ended = longRunning.Begin(context);
             var cancellationToken = ended.Token;
             var caller = callers.Of(context);
             var lease = await waiting.Lease(request.Lease, caller, cancellationToken);

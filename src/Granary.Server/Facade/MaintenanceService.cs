@@ -31,15 +31,15 @@ internal sealed class MaintenanceService(
         }
 
         var state = replica.State;
-        var figures = replica.Store.Figures;
-        var hasLeader = leadership.IsHeard;
+        var statistics = replica.Store.Statistics;
+        var hasLeader = leadership.IsLeaderAlive;
         var status = new StatusResponse
         {
             Header = member.Complete(new ResponseHeader { Revision = state.Revision }),
             Version = ProductVersion.Etcd,
             StorageVersion = ProductVersion.EtcdStorage,
-            DbSize = figures.SizeBytes,
-            DbSizeInUse = figures.InUseBytes,
+            DbSize = statistics.SizeBytes,
+            DbSizeInUse = statistics.InUseBytes,
             DbSizeQuota = options.QuotaBackendBytes,
             Leader = hasLeader ? leadership.Leader.MemberId : 0,
             RaftIndex = (ulong)state.AppliedIndex,
@@ -68,7 +68,7 @@ internal sealed class MaintenanceService(
         try
         {
             var caller = request.Action == AlarmRequest.Types.AlarmAction.Get ? callers.User(context) : callers.Admin(context);
-            await leading.Prove(context.CancellationToken);
+            await leading.ConfirmLeadership(context.CancellationToken);
             var response = new AlarmResponse();
             switch (request.Action)
             {
@@ -179,7 +179,7 @@ internal sealed class MaintenanceService(
             if (request.TargetID != member.Id)
             {
                 EtcdException.ThrowIf(await members.CanLead(request.TargetID, context.CancellationToken) ? null : EtcdError.Timeout);
-                await ((SharedLog)log).HandOver(request.TargetID, context.CancellationToken);
+                await ((SharedLog)log).TransferLeadership(request.TargetID, context.CancellationToken);
             }
 
             return new MoveLeaderResponse();

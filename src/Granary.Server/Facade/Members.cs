@@ -16,7 +16,7 @@ internal sealed class Members(
     // The fraction of the log that a learner must have applied to be promoted, as in etcd.
     private const double InSync = 0.9;
 
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(2);
+    private static readonly TimeSpan WaitTimeout = TimeSpan.FromSeconds(2);
     private static readonly TimeSpan RefreshTimeout = TimeSpan.FromSeconds(1);
 
     /// <summary>Whether others can be members too.</summary>
@@ -36,7 +36,7 @@ internal sealed class Members(
             return [.. (await Do(directory.Refresh)).Select(AsEtcd)];
         }
 
-        if (leadership.IsHeard)
+        if (leadership.IsLeaderAlive)
         {
             await ((Task)Do(directory.Refresh).WaitAsync(RefreshTimeout)).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
@@ -73,7 +73,7 @@ internal sealed class Members(
         var candidate = database is null ? null : (await Do(session => PostgresMembers.Read(session, database))).FirstOrDefault(one => one.Id == id && !one.IsLearner && one.Name.Length > 0);
         return candidate is null
             ? throw new EtcdException(EtcdError.BadLeaderTransferee)
-            : await replicas!.Ask(candidate.Silo, static (replica, token) => replica.Successor(token), Patience, cancellationToken) == id;
+            : await replicas!.Ask(candidate.Silo, static (replica, token) => replica.Successor(token), WaitTimeout, cancellationToken) == id;
     }
 
     /// <summary>Removes a member. It can no longer be the leader, and exits as soon as it notices.</summary>
@@ -95,7 +95,7 @@ internal sealed class Members(
 
     private async Task<bool> KeepsUp(PostgresMember learner, CancellationToken cancellationToken) =>
         learner.Silo.Length > 0
-        && await replicas!.Ask<long?>(learner.Silo, static async (replica, token) => await replica.AppliedIndex(token), Patience, cancellationToken) >= InSync * replica.State.AppliedIndex;
+        && await replicas!.Ask<long?>(learner.Silo, static async (replica, token) => await replica.AppliedIndex(token), WaitTimeout, cancellationToken) >= InSync * replica.State.AppliedIndex;
 
     private async Task<T> Do<T>(Func<PostgresSession, T> work)
     {

@@ -4,16 +4,16 @@ using Granary.Protos;
 namespace Granary.Server.Facade;
 
 /// <summary>A watcher for the server's own services, such as a lock waiter.</summary>
-internal sealed class OwnWatch(Watches watches, long stream, WatchOutlet outlet) : IAsyncDisposable
+internal sealed class OwnWatch(Watches watches, long stream, WatchSendBuffer sendBuffer) : IAsyncDisposable
 {
     /// <summary>The next response that has events, or null when the watch was canceled: what it needs is compacted, or its caller may not see it.</summary>
     public async Task<WatchResponse?> Next(CancellationToken cancellationToken)
     {
         while (true)
         {
-            while (outlet.TryTake(out var outgoing, out _, out var roomAgain))
+            while (sendBuffer.TryTake(out var outgoing, out _, out var hasSpaceAgain))
             {
-                if (roomAgain)
+                if (hasSpaceAgain)
                 {
                     await watches.Hub.Resume(stream);
                 }
@@ -29,7 +29,7 @@ internal sealed class OwnWatch(Watches watches, long stream, WatchOutlet outlet)
                 }
             }
 
-            await outlet.WaitToTake(cancellationToken);
+            await sendBuffer.WaitToTake(cancellationToken);
         }
     }
 

@@ -15,7 +15,7 @@ internal sealed partial class Quota(
     Replica replica, Alarms alarms, Member member, ServerOptions options, TimeProvider time, ILogger<Quota> logger)
 {
     // The estimated overhead of a key-value, and the estimated size of a lease.
-    private const int PairBytes = 256;
+    private const int KeyValueBytes = 256;
     private const int LeaseBytes = 64;
 
     // Measuring the store costs more than a write. Between measurements, the estimate grows by the cost of each admitted request.
@@ -27,7 +27,7 @@ internal sealed partial class Quota(
     private bool _isRaising;
     private long _measuredAt = long.MinValue;
 
-    public static long CostOf(PutRequest request) => request.Key.Length + request.Value.Length + PairBytes;
+    public static long CostOf(PutRequest request) => request.Key.Length + request.Value.Length + KeyValueBytes;
 
     public static long CostOf(TxnRequest request) => Math.Max(CostOf(request.Success), CostOf(request.Failure));
 

@@ -13,7 +13,7 @@ namespace Granary.Server.Facade;
 /// </summary>
 internal sealed class RangeStreaming(GrainRouter router, Member member, ServerOptions options)
 {
-    private const int FirstChunkPairs = 10;
+    private const int FirstChunkKeyValues = 10;
 
     public async Task Run(RangeRequest request, Caller caller, IServerStreamWriter<RangeStreamResponse> target, CancellationToken cancellationToken)
     {
@@ -27,12 +27,12 @@ internal sealed class RangeStreaming(GrainRouter router, Member member, ServerOp
         var pinned = request.Clone();
         var from = request.Key;
         var left = request.Limit > 0 ? request.Limit : long.MaxValue;
-        var pairs = FirstChunkPairs;
+        var keyValues = FirstChunkKeyValues;
         long sent = 0;
         long storeRevision = 0;
         while (true)
         {
-            var chunk = await router.ReadChunk(pinned, caller, from, (int)Math.Min(pairs, left), cancellationToken);
+            var chunk = await router.ReadChunk(pinned, caller, from, (int)Math.Min(keyValues, left), cancellationToken);
             if (storeRevision == 0)
             {
                 storeRevision = chunk.StoreRevision;
@@ -48,26 +48,26 @@ internal sealed class RangeStreaming(GrainRouter router, Member member, ServerOp
             if (chunk.IsLast || left == 0)
             {
                 part.More = !chunk.IsLast;
-                part.Count = chunk.IsLast ? sent : sent + await CountBehind(pinned, caller, part.Kvs[^1].Key, cancellationToken);
+                part.Count = chunk.IsLast ? sent : sent + await CountAfter(pinned, caller, part.Kvs[^1].Key, cancellationToken);
                 await Send(target, part, storeRevision, cancellationToken);
                 return;
             }
 
             from = KeyRange.Successor(part.Kvs[^1].Key);
-            pairs = NextChunkPairs(pairs, part.CalculateSize());
+            keyValues = NextChunkKeyValues(keyValues, part.CalculateSize());
             await target.WriteAsync(new RangeStreamResponse { RangeResponse = part }, cancellationToken);
         }
     }
 
-    private int NextChunkPairs(int pairs, int bytes) =>
-        bytes < options.MaxRequestBytes / 2 ? Math.Min(pairs * 2, 1 << 20)
-        : bytes > options.MaxRequestBytes * 2L ? Math.Max(pairs / 2, 1)
-        : pairs;
+    private int NextChunkKeyValues(int keyValues, int bytes) =>
+        bytes < options.MaxRequestBytes / 2 ? Math.Min(keyValues * 2, 1 << 20)
+        : bytes > options.MaxRequestBytes * 2L ? Math.Max(keyValues / 2, 1)
+        : keyValues;
 
     private ValueTask<RangeResponse> Count(RangeRequest request, Caller caller, CancellationToken cancellationToken) =>
-        router.Read(request.Key, null, reader => reader.Range(request, caller, share: null, cancellationToken), cancellationToken);
+        router.Read(request.Key, null, reader => reader.Range(request, caller, reservation: null, cancellationToken), cancellationToken);
 
-    private async Task<long> CountBehind(RangeRequest pinned, Caller caller, ByteString last, CancellationToken cancellationToken)
+    private async Task<long> CountAfter(RangeRequest pinned, Caller caller, ByteString last, CancellationToken cancellationToken)
     {
         var rest = pinned.Clone();
         rest.Key = KeyRange.Successor(last);

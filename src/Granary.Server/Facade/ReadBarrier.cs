@@ -18,7 +18,7 @@ internal sealed class ReadBarrier(ILeadership leadership, ICommitLog log, IGrain
     // A barrier is one round trip to the leader.
     private const long SlowMilliseconds = 100;
 
-    private readonly TimeSpan _patience = options.WriteTimeout ?? TimeSpan.Zero;
+    private readonly TimeSpan _timeout = options.WriteTimeout ?? TimeSpan.Zero;
     private readonly Lock _gate = new();
     private Task _running = Task.CompletedTask;
     private Task? _next;
@@ -42,7 +42,7 @@ internal sealed class ReadBarrier(ILeadership leadership, ICommitLog log, IGrain
 
         try
         {
-            await pass.WaitAsync(_patience, cancellationToken);
+            await pass.WaitAsync(_timeout, cancellationToken);
         }
         catch (TimeoutException)
         {
@@ -64,16 +64,16 @@ internal sealed class ReadBarrier(ILeadership leadership, ICommitLog log, IGrain
 
     private async Task Ask()
     {
-        using var patience = new CancellationTokenSource(_patience);
+        using var timeout = new CancellationTokenSource(_timeout);
         var start = Environment.TickCount64;
         try
         {
-            while (!await TryAsk(patience.Token))
+            while (!await TryAsk(timeout.Token))
             {
-                await Task.Delay(RetryInterval, patience.Token);
+                await Task.Delay(RetryInterval, timeout.Token);
             }
         }
-        catch (OperationCanceledException) when (patience.IsCancellationRequested)
+        catch (OperationCanceledException) when (timeout.IsCancellationRequested)
         {
             Interlocked.Increment(ref _failed);
             throw new EtcdException(EtcdError.Timeout);
@@ -85,27 +85,27 @@ internal sealed class ReadBarrier(ILeadership leadership, ICommitLog log, IGrain
         }
     }
 
-    private async Task<bool> TryAsk(CancellationToken patience)
+    private async Task<bool> TryAsk(CancellationToken timeout)
     {
-        var leader = await leadership.Reachable(patience);
+        var leader = await leadership.WaitForLeader(timeout);
         if (leader.IsOwn)
         {
-            await log.Prove(patience);
+            await log.ConfirmLeadership(timeout);
             return true;
         }
 
-        using var either = CancellationTokenSource.CreateLinkedTokenSource(patience, leader.Over);
+        using var either = CancellationTokenSource.CreateLinkedTokenSource(timeout, leader.Over);
         try
         {
             var index = await grains.GetGrain<IReplicationGrain>(KeyRangeGrainKey.OfKeyspace(leader.Term)).ReadIndex(either.Token);
-            await leadership.Caught(index, either.Token);
+            await leadership.WaitForApplied(index, either.Token);
             return true;
         }
-        catch (Exception exception) when (!patience.IsCancellationRequested
+        catch (Exception exception) when (!timeout.IsCancellationRequested
             && (exception is OrleansException or TimeoutException or OperationCanceledException || exception is EtcdException { Error: var error } && error == EtcdError.LeaderChanged))
         {
             // A read changes nothing, so it is safe to retry on the next leader.
-            leadership.NotReached(leader);
+            leadership.ReportUnreachable(leader);
             return false;
         }
     }

@@ -11,7 +11,7 @@ internal sealed class RequiredLeader(RequestDelegate next, ILeadership leadershi
 
     public Task Invoke(HttpContext context)
     {
-        if (leadership.IsHeard || context.Request.Headers[Header] != Value)
+        if (leadership.IsLeaderAlive || context.Request.Headers[Header] != Value)
         {
             return next(context);
         }

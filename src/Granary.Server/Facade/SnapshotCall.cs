@@ -15,7 +15,7 @@ namespace Granary.Server.Facade;
 /// because that takes memory. It is then sent at the client's pace, and the call holds only temporary files.
 /// </summary>
 internal sealed class SnapshotCall(
-    Callers callers, Replica replica, Member member, TemporarySpace space, ServerOptions options, LastingCalls lasting, CallErrors errors) : IDisposable
+    Callers callers, Replica replica, Member member, TemporarySpace space, ServerOptions options, LongRunningCalls longRunning, CallErrors errors) : IDisposable
 {
     private const int BlobBytes = 64 << 10;
 
@@ -26,7 +26,7 @@ internal sealed class SnapshotCall(
 
     public async Task Run(IServerStreamWriter<SnapshotResponse> target, ServerCallContext context)
     {
-        using var ends = lasting.Begin(context);
+        using var ends = longRunning.Begin(context);
         try
         {
             callers.Admin(context);

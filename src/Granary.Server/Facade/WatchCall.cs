@@ -11,7 +11,7 @@ namespace Granary.Server.Facade;
 
 /// <summary>One Watch RPC: passes its requests to the hub, writes the responses from its send buffer, and runs the progress timer.</summary>
 internal sealed class WatchCall(
-    long stream, Func<Caller> findCaller, WatchOutlet outlet, IWatchHubGrain hub, Member member, ServerOptions options, TimeProvider time)
+    long stream, Func<Caller> findCaller, WatchSendBuffer sendBuffer, IWatchHubGrain hub, Member member, ServerOptions options, TimeProvider time)
 {
     private static readonly WriteOptions Flushed = new();
     private static readonly WriteOptions Unflushed = new(WriteFlags.BufferHint);
@@ -51,7 +51,7 @@ internal sealed class WatchCall(
     {
         while (await requests.MoveNext(cancellationToken))
         {
-            await outlet.WaitToRequest(cancellationToken);
+            await sendBuffer.WaitToRequest(cancellationToken);
             var request = requests.Current;
             switch (request.RequestUnionCase)
             {
@@ -99,9 +99,9 @@ internal sealed class WatchCall(
     {
         while (true)
         {
-            await outlet.WaitToTake(cancellationToken);
+            await sendBuffer.WaitToTake(cancellationToken);
             var unflushedBytes = 0;
-            while (outlet.TryTake(out var outgoing, out var hasMore, out var roomAgain))
+            while (sendBuffer.TryTake(out var outgoing, out var hasMore, out var hasSpaceAgain))
             {
                 using var span = StartDelivery(outgoing);
                 member.Complete(outgoing.Response.Header);
@@ -124,7 +124,7 @@ internal sealed class WatchCall(
                     await Write(responses, outgoing.Response, isFlushed ? Flushed : Unflushed, cancellationToken);
                 }
 
-                if (roomAgain)
+                if (hasSpaceAgain)
                 {
                     await hub.Resume(stream);
                 }

@@ -13,7 +13,7 @@ internal sealed class WatchService(
     Callers callers,
     Watches watches,
     Member member,
-    LastingCalls lasting,
+    LongRunningCalls longRunning,
     CallErrors errors,
     ServerOptions options,
     TimeProvider time) : Watch.WatchBase
@@ -21,11 +21,11 @@ internal sealed class WatchService(
     public override async Task Watch(
         IAsyncStreamReader<WatchRequest> requestStream, IServerStreamWriter<WatchResponse> responseStream, ServerCallContext context)
     {
-        var (stream, outlet) = watches.Open(context.RequestHeaders.GetValue(RequiredLeader.Header) == RequiredLeader.Value);
+        var (stream, sendBuffer) = watches.Open(context.RequestHeaders.GetValue(RequiredLeader.Header) == RequiredLeader.Value);
         try
         {
-            using var ended = lasting.Begin(context);
-            await new WatchCall(stream, () => callers.Of(context), outlet, watches.Hub, member, options, time).Run(requestStream.Metered(context), responseStream.Metered(context), ended);
+            using var ended = longRunning.Begin(context);
+            await new WatchCall(stream, () => callers.Of(context), sendBuffer, watches.Hub, member, options, time).Run(requestStream.Metered(context), responseStream.Metered(context), ended);
         }
         catch (Exception exception) when (CallErrors.IsDeparture(exception, context))
         {

@@ -12,10 +12,10 @@ internal sealed class Watches(IGrainFactory grains, ILocalSiloDetails silo, Watc
     public IWatchHubGrain Hub { get; } = grains.GetGrain<IWatchHubGrain>(silo.SiloAddress.ToParsableString());
 
     /// <summary>Opens a stream; <see cref="Close"/> frees it.</summary>
-    public (long Stream, WatchOutlet Outlet) Open(bool requiresLeader)
+    public (long Stream, WatchSendBuffer SendBuffer) Open(bool requiresLeader)
     {
-        var outlet = new WatchOutlet(options.WatchStreamBufferBytes, requiresLeader);
-        return (streams.Open(outlet), outlet);
+        var sendBuffer = new WatchSendBuffer(options.WatchStreamBufferBytes, requiresLeader);
+        return (streams.Open(sendBuffer), sendBuffer);
     }
 
     public async ValueTask Close(long stream)
@@ -34,8 +34,8 @@ internal sealed class Watches(IGrainFactory grains, ILocalSiloDetails silo, Watc
     /// <summary>Watches on a caller's behalf for a service of this server; until the watch is disposed.</summary>
     public async Task<OwnWatch> Watch(WatchCreateRequest request, Caller caller)
     {
-        var (stream, outlet) = Open(requiresLeader: false);
+        var (stream, sendBuffer) = Open(requiresLeader: false);
         await Hub.Create(stream, request, caller);
-        return new OwnWatch(this, stream, outlet);
+        return new OwnWatch(this, stream, sendBuffer);
     }
 }

@@ -79,12 +79,12 @@ internal sealed class GatewayCall(HttpContext outer, GatewayMethod method, Reque
         var buffer = read.Buffer;
         var json = JsonMessageWriter.Write(GrpcFrames.Read(ref buffer, method.Output.Parser)!);
         answer.Reader.AdvanceTo(buffer.Start);
-        PrepareAnswer();
+        PrepareResponse();
         outer.Response.ContentLength = json.Length;
         for (var at = 0; at < json.Length; at += SentBytes)
         {
             var sending = outer.Response.Body.WriteAsync(json.Slice(at, Math.Min(SentBytes, json.Length - at)), outer.RequestAborted).AsTask();
-            await LargeAnswers.GetsOn(sending, outer);
+            await LargeResponses.GetsOn(sending, outer);
             await sending;
         }
     }
@@ -103,8 +103,8 @@ internal sealed class GatewayCall(HttpContext outer, GatewayMethod method, Reque
             body = PipeReader.Create(await ReadOne());
         }
 
-        var answers = new Pipe();
-        var response = new InnerResponse(answers.Writer, outer.Response);
+        var responses = new Pipe();
+        var response = new InnerResponse(responses.Writer, outer.Response);
         var (context, inner) = InnerRequest.Create(outer, method.GrpcPath, body, response);
         using (inner)
         {
@@ -113,15 +113,15 @@ internal sealed class GatewayCall(HttpContext outer, GatewayMethod method, Reque
                 sending = Send(asked.Writer, inner);
             }
 
-            var serving = Serve(context, answers.Writer);
+            var serving = Serve(context, responses.Writer);
             try
             {
-                await Forward(answers.Reader);
+                await Forward(responses.Reader);
             }
             finally
             {
                 inner.Abort();
-                await answers.Reader.CompleteAsync();
+                await responses.Reader.CompleteAsync();
                 await Task.WhenAll(serving, sending).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             }
         }
@@ -138,7 +138,7 @@ internal sealed class GatewayCall(HttpContext outer, GatewayMethod method, Reque
         }
     }
 
-    private async Task Serve(HttpContext context, PipeWriter answers)
+    private async Task Serve(HttpContext context, PipeWriter responses)
     {
         try
         {
@@ -146,22 +146,22 @@ internal sealed class GatewayCall(HttpContext outer, GatewayMethod method, Reque
         }
         finally
         {
-            await answers.CompleteAsync();
+            await responses.CompleteAsync();
         }
     }
 
     /// <summary>Forwards each response to the client as soon as it is available.</summary>
-    private async Task Forward(PipeReader answers)
+    private async Task Forward(PipeReader responses)
     {
         while (true)
         {
-            var read = await answers.ReadAsync(outer.RequestAborted);
+            var read = await responses.ReadAsync(outer.RequestAborted);
             var buffer = read.Buffer;
             while (GrpcFrames.Read(ref buffer, method.Output.Parser) is { } message)
             {
                 if (!outer.Response.HasStarted)
                 {
-                    PrepareAnswer();
+                    PrepareResponse();
                 }
 
                 // One chunk per message: some clients treat a chunk as a line.
@@ -169,7 +169,7 @@ internal sealed class GatewayCall(HttpContext outer, GatewayMethod method, Reque
                 await outer.Response.BodyWriter.FlushAsync(outer.RequestAborted);
             }
 
-            answers.AdvanceTo(buffer.Start, buffer.End);
+            responses.AdvanceTo(buffer.Start, buffer.End);
 
             if (read.IsCompleted)
             {
@@ -222,7 +222,7 @@ internal sealed class GatewayCall(HttpContext outer, GatewayMethod method, Reque
         return size <= RequestSize.MaxMessageBytes(options) ? message : throw new MessageTooLargeException(size);
     }
 
-    private void PrepareAnswer()
+    private void PrepareResponse()
     {
         outer.Response.ContentType = GatewayErrors.JsonType;
         outer.Response.Headers["Grpc-Metadata-Content-Type"] = CallStatus.ContentType;

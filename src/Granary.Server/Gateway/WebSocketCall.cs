@@ -19,7 +19,7 @@ internal sealed class WebSocketCall(HttpContext outer, RequestDelegate gateway)
     private static readonly TimeSpan ClosingTime = TimeSpan.FromSeconds(5);
 
     private readonly Pipe _requests = new();
-    private readonly Pipe _answers = new();
+    private readonly Pipe _responses = new();
 
     public async Task Run()
     {
@@ -45,7 +45,7 @@ internal sealed class WebSocketCall(HttpContext outer, RequestDelegate gateway)
         finally
         {
             await ended.CancelAsync();
-            await _answers.Reader.CompleteAsync();
+            await _responses.Reader.CompleteAsync();
             await Task.WhenAll(receiving, serving).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             await _requests.Reader.CompleteAsync();
             await Agree(socket).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
@@ -65,7 +65,7 @@ internal sealed class WebSocketCall(HttpContext outer, RequestDelegate gateway)
             Body = _requests.Reader.AsStream(),
         });
         features.Set<IHttpResponseFeature>(new Response(outer.Response));
-        features.Set<IHttpResponseBodyFeature>(new StreamResponseBodyFeature(_answers.Writer.AsStream(leaveOpen: true)));
+        features.Set<IHttpResponseBodyFeature>(new StreamResponseBodyFeature(_responses.Writer.AsStream(leaveOpen: true)));
         features.Set(outer.Features.Get<IHttpConnectionFeature>());
         var inner = new DefaultHttpContext(features) { RequestServices = outer.RequestServices, RequestAborted = aborted };
         if (token is not null)
@@ -84,7 +84,7 @@ internal sealed class WebSocketCall(HttpContext outer, RequestDelegate gateway)
         }
         finally
         {
-            await _answers.Writer.CompleteAsync();
+            await _responses.Writer.CompleteAsync();
         }
     }
 
@@ -122,8 +122,8 @@ internal sealed class WebSocketCall(HttpContext outer, RequestDelegate gateway)
     {
         if (socket.State == WebSocketState.CloseReceived)
         {
-            using var tooLate = new CancellationTokenSource(ClosingTime);
-            await socket.CloseOutputAsync(WebSocketCloseStatus.NormalClosure, null, tooLate.Token);
+            using var deadline = new CancellationTokenSource(ClosingTime);
+            await socket.CloseOutputAsync(WebSocketCloseStatus.NormalClosure, null, deadline.Token);
         }
     }
 
@@ -131,7 +131,7 @@ internal sealed class WebSocketCall(HttpContext outer, RequestDelegate gateway)
     {
         while (true)
         {
-            var read = await _answers.Reader.ReadAsync(cancellationToken);
+            var read = await _responses.Reader.ReadAsync(cancellationToken);
             var buffer = read.Buffer;
             while (buffer.PositionOf((byte)'\n') is { } end)
             {
@@ -149,7 +149,7 @@ internal sealed class WebSocketCall(HttpContext outer, RequestDelegate gateway)
                 return;
             }
 
-            _answers.Reader.AdvanceTo(buffer.Start, buffer.End);
+            _responses.Reader.AdvanceTo(buffer.Start, buffer.End);
         }
     }
 

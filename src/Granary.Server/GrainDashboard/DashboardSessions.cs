@@ -11,7 +11,7 @@ namespace Granary.Server.GrainDashboard;
 internal sealed class DashboardSessions(Callers callers)
 {
     // Only users with the root role create sessions. At the limit all are dropped, and the console creates them again.
-    private const int Most = 1000;
+    private const int Limit = 1000;
 
     // The HMAC key: a session reveals nothing about its token, and each token has exactly one session.
     private readonly byte[] _key = RandomNumberGenerator.GetBytes(32);
@@ -19,7 +19,7 @@ internal sealed class DashboardSessions(Callers callers)
 
     public string Begin(string token)
     {
-        if (_tokens.Count >= Most)
+        if (_tokens.Count >= Limit)
         {
             _tokens.Clear();
         }

@@ -74,7 +74,7 @@ internal sealed class GrainDashboardEndpoint(Callers callers, RefusedRequests re
             {
                 // End any session that a previous user left in this browser.
                 End();
-                await refused.Answer(context, exception);
+                await refused.Respond(context, exception);
                 return;
             }
 

@@ -26,7 +26,7 @@ internal sealed class HealthEndpoints(HealthProbe probe, HealthMetrics metrics)
             ? context => ServeChecks(context, prefix, [one])
             : null;
 
-    private IEnumerable<HealthCheck> Of(string prefix) => probe.Checks.Where(check => check.IsOfLife || prefix == Ready);
+    private IEnumerable<HealthCheck> Of(string prefix) => probe.Checks.Where(check => check.IsLiveness || prefix == Ready);
 
     private async Task ServeHealth(HttpContext context)
     {

@@ -18,20 +18,20 @@ internal sealed class HealthProbe(
     private static readonly ByteString ProbedKey = ByteString.CopyFromUtf8("health");
 
     // A range, though there is only one key in it: a key alone would be read without a grain.
-    private static readonly ByteString BehindProbedKey = KeyRange.Successor(ProbedKey);
+    private static readonly ByteString AfterProbedKey = KeyRange.Successor(ProbedKey);
 
     /// <summary>Why nothing can be written any more, or null: the log failed, or the server stops.</summary>
     public string? Failure => log.Failure ?? (lifetime.ApplicationStopping.IsCancellationRequested ? EtcdError.Stopped.Text : null);
 
     /// <summary>Whether there is a leader to order writes.</summary>
-    public bool HasLeader => Failure is null && leadership.IsHeard;
+    public bool HasLeader => Failure is null && leadership.IsLeaderAlive;
 
     public IReadOnlyList<HealthCheck> Checks =>
     [
-        new("serializable_read", IsOfLife: true, token => Read(serializable: true, token)),
-        new("data_corruption", IsOfLife: false, _ => new(replica.State.HasAlarm(AlarmType.Corrupt) ? "alarm activated: CORRUPT" : null)),
-        new("linearizable_read", IsOfLife: false, async token => Failure ?? await Read(serializable: false, token)),
-        new("non_learner", IsOfLife: false, _ => new(leadership.IsLearner ? "not a voting member" : null)),
+        new("serializable_read", IsLiveness: true, token => Read(serializable: true, token)),
+        new("data_corruption", IsLiveness: false, _ => new(replica.State.HasAlarm(AlarmType.Corrupt) ? "alarm activated: CORRUPT" : null)),
+        new("linearizable_read", IsLiveness: false, async token => Failure ?? await Read(serializable: false, token)),
+        new("non_learner", IsLiveness: false, _ => new(leadership.IsLearner ? "not a voting member" : null)),
     ];
 
     /// <summary>The kinds of the active alarms.</summary>
@@ -44,7 +44,7 @@ internal sealed class HealthProbe(
         using var either = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, timeout.Token);
         try
         {
-            await keyspace.Range(new RangeRequest { Key = ProbedKey, RangeEnd = BehindProbedKey, Serializable = serializable, Limit = 1 }, Caller.Server, either.Token);
+            await keyspace.Range(new RangeRequest { Key = ProbedKey, RangeEnd = AfterProbedKey, Serializable = serializable, Limit = 1 }, Caller.Server, either.Token);
             return null;
         }
         catch (OperationCanceledException) when (timeout.IsCancellationRequested)

@@ -146,7 +146,7 @@ internal sealed class DataDirectory
 
             if (Directory.Exists(path))
             {
-                RefuseStrangers(path, ownPatterns);
+                RejectForeignFiles(path, ownPatterns);
             }
             else
             {
@@ -166,7 +166,7 @@ internal sealed class DataDirectory
     }
 
     /// <summary>Rejects a directory with foreign files. The server would start empty next to them, as if all data had been lost.</summary>
-    private static void RefuseStrangers(string path, string[] ownPatterns)
+    private static void RejectForeignFiles(string path, string[] ownPatterns)
     {
         var database = System.IO.Path.Combine(path, "member", "snap", "db");
         if (File.Exists(database))

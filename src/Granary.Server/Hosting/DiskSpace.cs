@@ -21,28 +21,28 @@ internal sealed partial class DiskSpace(string directory, IStore store, TimeProv
     private static readonly TimeSpan MaxAge = TimeSpan.FromMilliseconds(10);
 
     private long _measuredAt = long.MinValue;
-    private volatile DiskRoom _room = DiskRoom.Writes;
+    private volatile DiskCapacity _space = DiskCapacity.Writes;
 
-    public DiskRoom Room()
+    public DiskCapacity Room()
     {
         var now = time.GetTimestamp();
         var measured = Interlocked.Read(ref _measuredAt);
         if ((measured == long.MinValue || time.GetElapsedTime(measured, now) > MaxAge)
             && Interlocked.CompareExchange(ref _measuredAt, now, measured) == measured)
         {
-            var (before, room) = (_room, Measure());
-            _room = room;
-            if (room != before)
+            var (before, space) = (_space, Measure());
+            _space = space;
+            if (space != before)
             {
-                Tell(room);
+                Tell(space);
             }
         }
 
-        return _room;
+        return _space;
     }
 
     /// <summary>Whether a temporary file may grow without causing writes to be rejected.</summary>
-    public bool HasRoomForTemporary() => CanRewrite(SpareBytes - TemporaryMarginBytes);
+    public bool HasSpaceForTemporary() => CanRewrite(SpareBytes - TemporaryMarginBytes);
 
     // The free space beyond the reserve for the log and for flushes.
     private long SpareBytes => DiskLogFiles.FreeBytes(directory) - SegmentLogOptions.ReservedDiskBytes - store.UnflushedBytes;
@@ -50,15 +50,15 @@ internal sealed partial class DiskSpace(string directory, IStore store, TimeProv
     // The store's size is queried only when it matters.
     private bool CanRewrite(long spareBytes) => spareBytes >= MaxRewriteBytes || spareBytes >= store.SizeBytes;
 
-    private DiskRoom Measure()
+    private DiskCapacity Measure()
     {
         var spare = SpareBytes;
-        return spare < 0 ? DiskRoom.Compactions : CanRewrite(spare) ? DiskRoom.Writes : DiskRoom.Deletions;
+        return spare < 0 ? DiskCapacity.Compactions : CanRewrite(spare) ? DiskCapacity.Writes : DiskCapacity.Deletions;
     }
 
-    private void Tell(DiskRoom room)
+    private void Tell(DiskCapacity space)
     {
-        if (room.Shortage() is { } shortage)
+        if (space.Shortage() is { } shortage)
         {
             Log.Short(logger, directory, shortage);
         }

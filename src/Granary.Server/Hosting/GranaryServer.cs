@@ -210,11 +210,11 @@ internal sealed partial class GranaryServer : IAsyncDisposable
         }
 
         _isDisposed = true;
-        using var tooLate = new CancellationTokenSource(ShutdownTimeout);
+        using var deadline = new CancellationTokenSource(ShutdownTimeout);
         try
         {
-            await Services.GetRequiredService<LastingCalls>().EndAll();
-            await _app.StopAsync(tooLate.Token);
+            await Services.GetRequiredService<LongRunningCalls>().EndAll();
+            await _app.StopAsync(deadline.Token);
         }
         catch (Exception) when (!_hasStarted || Failed.IsCompleted)
         {

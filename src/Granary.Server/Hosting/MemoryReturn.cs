@@ -7,7 +7,7 @@ namespace Granary.Server.Hosting;
 /// Returns memory to the system after start-up, and after a burst of large responses or events. The runtime collects only when something is allocated,
 /// so their garbage would otherwise stay for as long as the server is idle.
 /// </summary>
-internal sealed class MemoryReturn(AnswerBudget answers, IHostApplicationLifetime lifetime, TimeProvider time) : BackgroundService
+internal sealed class MemoryReturn(ResponseBudget responses, IHostApplicationLifetime lifetime, TimeProvider time) : BackgroundService
 {
     private static readonly TimeSpan Interval = TimeSpan.FromSeconds(10);
     private static readonly TimeSpan AfterStart = TimeSpan.FromSeconds(1);
@@ -16,7 +16,7 @@ internal sealed class MemoryReturn(AnswerBudget answers, IHostApplicationLifetim
     private const long WorthwhileBytes = 64L << 20;
 
     // Start-up leaves less than this. A larger heap belongs to an embedding application, and would take long to compact.
-    private const long MostOfStartBytes = 128L << 20;
+    private const long MaxOfStartBytes = 128L << 20;
 
     // Below this allocation rate the server is nearly idle, so a short collection pause is harmless.
     private const long QuietBytesPerSecond = 6L << 20;
@@ -28,9 +28,9 @@ internal sealed class MemoryReturn(AnswerBudget answers, IHostApplicationLifetim
         var started = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
         using var starting = lifetime.ApplicationStarted.Register(started.SetResult);
         await started.Task.WaitAsync(stoppingToken);
-        if (await IsQuietFor(AfterStart, stoppingToken) && CommittedBytes <= MostOfStartBytes)
+        if (await IsQuietFor(AfterStart, stoppingToken) && CommittedBytes <= MaxOfStartBytes)
         {
-            GiveBack();
+            Release();
         }
 
         var kept = WorthwhileBytes;
@@ -38,7 +38,7 @@ internal sealed class MemoryReturn(AnswerBudget answers, IHostApplicationLifetim
         {
             if (await IsQuietFor(Interval, stoppingToken) && CommittedBytes >= kept + WorthwhileBytes)
             {
-                GiveBack();
+                Release();
                 kept = CommittedBytes;
             }
         }
@@ -48,12 +48,12 @@ internal sealed class MemoryReturn(AnswerBudget answers, IHostApplicationLifetim
     {
         var before = GC.GetTotalAllocatedBytes();
         await Task.Delay(duration, time, cancellationToken);
-        return GC.GetTotalAllocatedBytes() - before <= QuietBytesPerSecond * duration.TotalSeconds && answers.Bytes == 0;
+        return GC.GetTotalAllocatedBytes() - before <= QuietBytesPerSecond * duration.TotalSeconds && responses.Bytes == 0;
     }
 
-    private void GiveBack()
+    private void Release()
     {
-        answers.ForgetPieces();
+        responses.ForgetChunks();
 
         // Release as much memory as possible.
         GCSettings.LargeObjectHeapCompactionMode = GCLargeObjectHeapCompactionMode.CompactOnce;

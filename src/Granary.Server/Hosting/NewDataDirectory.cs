@@ -63,7 +63,7 @@ internal sealed class NewDataDirectory : IDisposable
     }
 
     /// <summary>Reports the remains of an earlier attempt, if any, on standard error.</summary>
-    public void TellOfRemains()
+    public void ReportRemains()
     {
         if (HadRemains)
         {

@@ -21,7 +21,7 @@ internal static class SiloComposition
             CompactionBatchLimit = options.CompactionBatchLimit,
             CompactionSleepInterval = options.CompactionSleepInterval,
             AutoCompaction = options.AutoCompaction,
-            AnswerMemoryBytes = options.AnswerMemoryBytes,
+            ResponseMemoryBytes = options.ResponseMemoryBytes,
         });
         silo.Services.AddSingleton<SiloFailure>();
         silo.Services.AddSingleton<IFatalErrorHandler>(static services => services.GetRequiredService<SiloFailure>());

@@ -101,16 +101,16 @@ internal sealed partial class Storage : IDisposable
             return await OpenOwn(options, directory, logOptions, loggers, meters, cancellationToken);
         }
 
-        for (var anew = false; ; anew = true)
+        for (var fromScratch = false; ; fromScratch = true)
         {
             try
             {
-                return await OpenShared(options, directory, anew, logOptions, loggers, meters, cancellationToken);
+                return await OpenShared(options, directory, fromScratch, logOptions, loggers, meters, cancellationToken);
             }
-            catch (PostgresBehindException exception)
+            catch (ReplicaTooOldException exception)
             {
                 // The other members keep writing, and may have created another base snapshot by the time this one has loaded the newest.
-                TellBehind(loggers.CreateLogger<Storage>(), exception.Message);
+                LogLagging(loggers.CreateLogger<Storage>(), exception.Message);
             }
             catch (Exception exception) when (exception is PostgresUnusableException)
             {
@@ -142,7 +142,7 @@ internal sealed partial class Storage : IDisposable
             store = new RocksStore(StoreOptions(options, directory));
             (replica, var space) = ReplicaOn(store, options, directory, loggers, meters);
             verification = Verify(store, cancellationToken);
-            var replay = new Replaying(replica);
+            var replay = new RecordReplay(replica);
             records = SegmentLog.Open(
                 LogOptions(directory.Log, options.MaxRequestBytes), replay.AppliedIndex, replay.Apply, loggers.CreateLogger<SegmentLog>());
             replay.Publish();
@@ -151,7 +151,7 @@ internal sealed partial class Storage : IDisposable
                 replica,
                 CommitLog.Open(records, replica, logOptions with { Room = space.Room }, loggers.CreateLogger<CommitLog>()),
                 directory.Path,
-                new TemporarySpace(directory.Path, space.HasRoomForTemporary),
+                new TemporarySpace(directory.Path, space.HasSpaceForTemporary),
                 held);
         }
         catch
@@ -182,7 +182,7 @@ internal sealed partial class Storage : IDisposable
         try
         {
             var space = new DiskSpace(directory.Path, lagging, TimeProvider.System, loggers.CreateLogger<DiskSpace>());
-            var replica = new Replica(lagging, meters: meters) { HasRoomForHistory = () => space.Room() != DiskRoom.Compactions };
+            var replica = new Replica(lagging, meters: meters) { HasSpaceForHistory = () => space.Room() != DiskCapacity.Compactions };
             lagging.OnDrained = replica.Refresh;
             return (replica, space);
         }
@@ -200,12 +200,12 @@ internal sealed partial class Storage : IDisposable
             MemoryBytes = options.StoreMemoryBytes,
 
             // A new store has nothing to be verified first.
-            CompactsAtOnce = !RocksStore.IsIn(directory.Store),
+            CompactsImmediately = !RocksStore.IsIn(directory.Store),
         };
 
     /// <summary>Opens the local store and the shared log in the database, and catches up with that log.</summary>
     private static async Task<Storage> OpenShared(
-        ServerOptions options, DataDirectory directory, bool anew, CommitLogOptions logOptions, ILoggerFactory loggers, IMeterFactory meters, CancellationToken cancellationToken)
+        ServerOptions options, DataDirectory directory, bool fromScratch, CommitLogOptions logOptions, ILoggerFactory loggers, IMeterFactory meters, CancellationToken cancellationToken)
     {
         if (directory.HasLog)
         {
@@ -225,7 +225,7 @@ internal sealed partial class Storage : IDisposable
             Migrate(options, directory, loggers, cancellationToken);
             database = PostgresStart.Open(options.Postgres, logger, cancellationToken);
             store = new RocksStore(StoreOptions(options, directory));
-            PostgresStart.Seed(database, store, anew, logger, cancellationToken);
+            PostgresStart.Seed(database, store, fromScratch, logger, cancellationToken);
             directory.MarkSharedLog();
             (replica, var space) = ReplicaOn(store, options, directory, loggers, meters);
             verification = Verify(store, cancellationToken);
@@ -239,7 +239,7 @@ internal sealed partial class Storage : IDisposable
                 replica,
                 new SharedLog(database, options.Postgres, replica, follower, logOptions with { Room = space.Room }, loggers, stopping),
                 $"{database.Place}, replica in {directory.Path}",
-                new TemporarySpace(directory.Path, space.HasRoomForTemporary),
+                new TemporarySpace(directory.Path, space.HasSpaceForTemporary),
                 held,
                 database);
         }
@@ -276,5 +276,5 @@ internal sealed partial class Storage : IDisposable
     }
 
     [LoggerMessage(1, LogLevel.Information, "{Reason} The replica is rebuilt from the database.")]
-    private static partial void TellBehind(ILogger logger, string reason);
+    private static partial void LogLagging(ILogger logger, string reason);
 }

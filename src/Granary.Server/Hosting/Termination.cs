@@ -10,16 +10,16 @@ internal sealed class Termination : IDisposable
 {
     private readonly Lock _gate = new();
     private readonly CancellationTokenSource _requested = new();
-    private readonly TimeSpan _patience;
+    private readonly TimeSpan _timeout;
     private readonly PosixSignalRegistration _interrupt;
     private readonly PosixSignalRegistration _terminate;
-    private Timer? _tooLate;
+    private Timer? _deadline;
     private bool _isOver;
 
-    /// <param name="patience">How long finishing may take.</param>
-    public Termination(TimeSpan patience)
+    /// <param name="timeout">How long finishing may take.</param>
+    public Termination(TimeSpan timeout)
     {
-        _patience = patience;
+        _timeout = timeout;
         _interrupt = PosixSignalRegistration.Create(PosixSignal.SIGINT, Request);
         _terminate = PosixSignalRegistration.Create(PosixSignal.SIGTERM, Request);
     }
@@ -33,7 +33,7 @@ internal sealed class Termination : IDisposable
         lock (_gate)
         {
             _isOver = true;
-            _tooLate?.Dispose();
+            _deadline?.Dispose();
             _requested.Dispose();
         }
     }
@@ -41,7 +41,7 @@ internal sealed class Termination : IDisposable
     private void Request(PosixSignalContext context)
     {
         var exitCode = context.Signal == PosixSignal.SIGINT ? 130 : 143;
-        if (_tooLate is not null)
+        if (_deadline is not null)
         {
             Environment.Exit(exitCode);
         }
@@ -51,7 +51,7 @@ internal sealed class Termination : IDisposable
         {
             if (!_isOver)
             {
-                _tooLate = new Timer(_ => Environment.Exit(exitCode), null, _patience, Timeout.InfiniteTimeSpan);
+                _deadline = new Timer(_ => Environment.Exit(exitCode), null, _timeout, Timeout.InfiniteTimeSpan);
                 _requested.Cancel();
             }
         }

@@ -61,7 +61,7 @@ internal static class WebComposition
         builder.Services.AddSingleton(_ => new RpcMetrics(EtcdServices.All, meters, options.ExtensiveMetrics));
         builder.Services.AddSingleton<BoundUrls>();
         builder.Services.AddSingleton<TrafficCounter>();
-        builder.Services.AddSingleton(new ConnectionBound(options.MaxConnections, ConnectionBound.MostStrangers));
+        builder.Services.AddSingleton(new ConnectionBound(options.MaxConnections, ConnectionBound.MaxSilentConnections));
         builder.Services.AddSingleton<SlowRequests>();
         if (isProgram)
         {

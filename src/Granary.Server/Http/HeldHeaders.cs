@@ -9,7 +9,7 @@ internal sealed class HeldHeaders
     // The characters per request that are not counted. Almost all requests stay below this.
     private const int Ordinary = 4 << 10;
 
-    private const long Most = 32 << 20;
+    private const long Limit = 32 << 20;
 
     private long _held;
 
@@ -28,14 +28,14 @@ internal sealed class HeldHeaders
         }
 
         taken = Math.Max(taken - Ordinary, 0);
-        if (taken == 0 || Interlocked.Add(ref _held, taken) <= Most)
+        if (taken == 0 || Interlocked.Add(ref _held, taken) <= Limit)
         {
             return true;
         }
 
-        GiveBack(taken);
+        Release(taken);
         return false;
     }
 
-    public void GiveBack(long taken) => Interlocked.Add(ref _held, -taken);
+    public void Release(long taken) => Interlocked.Add(ref _held, -taken);
 }

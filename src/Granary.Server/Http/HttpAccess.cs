@@ -27,7 +27,7 @@ internal sealed class HttpAccess(ServerOptions options, Func<bool> isAuthOn)
     private readonly HashSet<string> _hosts = new(options.HostWhitelist, StringComparer.OrdinalIgnoreCase);
 
     /// <summary>Whether a browser sent the request for a page of another origin that --cors does not allow. Never true for other clients.</summary>
-    public bool IsOfStrangePage(HttpRequest request)
+    public bool IsCrossOrigin(HttpRequest request)
     {
         var origin = request.Headers.Origin.ToString();
         var isForeign = request.Headers[Site].ToString() switch
@@ -42,7 +42,7 @@ internal sealed class HttpAccess(ServerOptions options, Func<bool> isAuthOn)
     }
 
     /// <summary>Sets the CORS headers. True if the request has been handled: it was rejected, or it was a preflight request.</summary>
-    public async ValueTask<bool> Answers(HttpContext context)
+    public async ValueTask<bool> Serves(HttpContext context)
     {
         // Request.Host would decode Punycode, and throw if that is malformed.
         var host = new HostString(context.Request.Headers.Host.ToString()).Host;
@@ -80,7 +80,7 @@ internal sealed class HttpAccess(ServerOptions options, Func<bool> isAuthOn)
             return true;
         }
 
-        if (MayChange(context.Request) && IsOfStrangePage(context.Request))
+        if (MayChange(context.Request) && IsCrossOrigin(context.Request))
         {
             await GatewayErrors.Write(
                 context.Response,

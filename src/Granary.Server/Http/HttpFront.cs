@@ -66,10 +66,10 @@ internal sealed partial class HttpFront
             return PlainText.Write(context, StatusCodes.Status431RequestHeaderFieldsTooLarge, "The combined headers of the requests in progress are too large.\n");
         }
 
-        return taken == 0 ? Send(context) : SendAndGiveBack(context, taken);
+        return taken == 0 ? Send(context) : SendAndRelease(context, taken);
     }
 
-    private async Task SendAndGiveBack(HttpContext context, long taken)
+    private async Task SendAndRelease(HttpContext context, long taken)
     {
         try
         {
@@ -77,7 +77,7 @@ internal sealed partial class HttpFront
         }
         finally
         {
-            _headers.GiveBack(taken);
+            _headers.Release(taken);
         }
     }
 
@@ -86,14 +86,14 @@ internal sealed partial class HttpFront
         var purpose = context.Features.Get<ListenerFeature>()?.Purpose ?? ListenerPurpose.All;
         var isGrpc = context.Request.ContentType?.StartsWith(CallStatus.ContentType, StringComparison.OrdinalIgnoreCase) is true;
         // A browser can also send gRPC, although it cannot read the response.
-        return isGrpc && purpose.HasFlag(ListenerPurpose.Grpc) && !_access.IsOfStrangePage(context.Request) ? _grpc(context) : ServeHttp(context, purpose);
+        return isGrpc && purpose.HasFlag(ListenerPurpose.Grpc) && !_access.IsCrossOrigin(context.Request) ? _grpc(context) : ServeHttp(context, purpose);
     }
 
     private async Task ServeHttp(HttpContext context, ListenerPurpose purpose)
     {
         try
         {
-            if (!await _access.Answers(context))
+            if (!await _access.Serves(context))
             {
                 await Find(context.Request.Path.Value!, purpose)(context);
             }

@@ -23,7 +23,7 @@ internal sealed class Callers(Replica replica, ITokens tokens)
         var auth = replica.State.Auth;
         if (!auth.IsEnabled)
         {
-            return Caller.Nobody;
+            return Caller.Anonymous;
         }
 
         if (context is InClusterCall direct)
@@ -33,7 +33,7 @@ internal sealed class Callers(Replica replica, ITokens tokens)
 
         var http = context.Http();
         return ByToken(auth, http.Request.Headers)
-            ?? (http.Features.Get<CertificateUser>()?.Name is { Length: > 0 } name ? Caller.Of(name) : Caller.Nobody);
+            ?? (http.Features.Get<CertificateUser>()?.Name is { Length: > 0 } name ? Caller.Of(name) : Caller.Anonymous);
     }
 
     /// <summary>Whether the caller is a known user or the server itself; always true if authentication is disabled.</summary>
@@ -76,7 +76,7 @@ internal sealed class Callers(Replica replica, ITokens tokens)
     public Caller Of(IHeaderDictionary headers)
     {
         var auth = replica.State.Auth;
-        return auth.IsEnabled ? ByToken(auth, headers) ?? Caller.Nobody : Caller.Nobody;
+        return auth.IsEnabled ? ByToken(auth, headers) ?? Caller.Anonymous : Caller.Anonymous;
     }
 
     /// <summary>The user name of a plain HTTP request; null if the caller is anonymous or unknown.</summary>

@@ -14,13 +14,13 @@ namespace Granary.Server.Identity;
 internal sealed class Passwords(int cost) : IDisposable
 {
     /// <summary>The minimum, maximum and default cost of new hashes.</summary>
-    public const int LeastCost = 4, MostCost = 31, DefaultCost = 10;
+    public const int LeastCost = 4, MaxCost = 31, DefaultCost = 10;
 
     private const int MaxBytes = 72;
     private const int MaxWaiting = 1000;
 
     // Longer passwords are rejected without queuing: a thousand of them would use too much memory.
-    private const int MostSaid = 4096;
+    private const int MaxSaid = 4096;
 
     // Half of the CPUs, and at least one.
     private readonly SemaphoreSlim _slots = new(Math.Max(1, Environment.ProcessorCount / 2));
@@ -44,7 +44,7 @@ internal sealed class Passwords(int cost) : IDisposable
     /// <param name="hash">The stored hash; null for an unknown user, which yields false in the same time.</param>
     /// <param name="cancellationToken">A token that cancels the wait.</param>
     /// <exception cref="EtcdException">Too many are waiting.</exception>
-    public Task<bool> Verify(string password, ByteString? hash, CancellationToken cancellationToken) => password.Length > MostSaid ? Task.FromResult(false) : Work(
+    public Task<bool> Verify(string password, ByteString? hash, CancellationToken cancellationToken) => password.Length > MaxSaid ? Task.FromResult(false) : Work(
         () =>
         {
             try

@@ -10,7 +10,7 @@ namespace Granary.Server.Identity;
 /// </summary>
 internal sealed class SessionSharing(IGrainFactory grains, ISiloStatusOracle silos, ILocalSiloDetails silo, ServerOptions options)
 {
-    private static readonly TimeSpan Patience = TimeSpan.FromMilliseconds(500);
+    private static readonly TimeSpan WaitTimeout = TimeSpan.FromMilliseconds(500);
 
     public async Task Tell(Session session)
     {
@@ -19,10 +19,10 @@ internal sealed class SessionSharing(IGrainFactory grains, ISiloStatusOracle sil
             return;
         }
 
-        using var patience = new CancellationTokenSource(Patience);
+        using var timeout = new CancellationTokenSource(WaitTimeout);
         var told = silos.GetApproximateSiloStatuses(onlyActive: true).Keys
             .Where(other => !other.Equals(silo.SiloAddress))
-            .Select(other => grains.GetGrain<ISessionGrain>(other.ToParsableString()).Add(session, patience.Token).AsTask().WaitAsync(patience.Token))
+            .Select(other => grains.GetGrain<ISessionGrain>(other.ToParsableString()).Add(session, timeout.Token).AsTask().WaitAsync(timeout.Token))
             .ToList();
         await Task.WhenAll(told).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
     }

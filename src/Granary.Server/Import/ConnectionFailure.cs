@@ -8,7 +8,7 @@ namespace Granary.Server.Import;
 /// <summary>Explains why a call to a server failed, and what to do about it.</summary>
 internal static class ConnectionFailure
 {
-    private const string Unanswered =
+    private const string Unresponsive =
         "the server closed the connection without a response: if it uses TLS, write https://HOST:PORT; if it requires a client certificate, pass one with --cert and --key";
 
     public static string Of(RpcException exception)
@@ -23,7 +23,7 @@ internal static class ConnectionFailure
                 // A server that closes with bytes unread resets the connection. An IOException is of a call that had begun.
                 case SocketException { SocketErrorCode: SocketError.ConnectionReset or SocketError.Shutdown or SocketError.NotConnected }
                     when exception.Status.DebugException is not IOException:
-                    return Unanswered;
+                    return Unresponsive;
                 case SocketException unreachable:
                     return $"the server cannot be reached: {unreachable.Message}";
                 case AuthenticationException noTls:
@@ -32,6 +32,6 @@ internal static class ConnectionFailure
         }
 
         // The call did not start, although the network works.
-        return exception.Status.DebugException is HttpRequestException ? Unanswered : $"the server returned {exception.StatusCode}: {exception.Status.Detail}";
+        return exception.Status.DebugException is HttpRequestException ? Unresponsive : $"the server returned {exception.StatusCode}: {exception.Status.Detail}";
     }
 }

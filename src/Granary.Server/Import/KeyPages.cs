@@ -9,20 +9,20 @@ namespace Granary.Server.Import;
 internal sealed class KeyPages(EtcdEndpoint server)
 {
     private const int PageBytes = 2 << 20;
-    private const int FirstPagePairs = 64;
+    private const int FirstPageKeyValues = 64;
 
     // A server may hold a whole page in memory before it sends any of it, and the values to come may be larger than those before.
-    private const int MaxPairs = 10_000;
-    private const int MinPairs = 4;
+    private const int MaxKeyValues = 10_000;
+    private const int MinKeyValues = 4;
 
     private static readonly ByteString All = ByteString.CopyFrom(0);
 
-    private int _limit = FirstPagePairs;
+    private int _limit = FirstPageKeyValues;
 
     // The largest recent value: large values tend to be close together.
     private int _largest;
 
-    private long _pairs;
+    private long _keyValues;
     private long _bytes;
 
     /// <summary>The key at which the next page begins.</summary>
@@ -33,9 +33,9 @@ internal sealed class KeyPages(EtcdEndpoint server)
     /// <summary>The revision the server is at, and how many keys it has.</summary>
     public static async Task<(long Revision, long Count)> Look(EtcdEndpoint server, CancellationToken cancellationToken)
     {
-        var answer = await server.Kv.RangeAsync(
+        var response = await server.Kv.RangeAsync(
             new RangeRequest { Key = All, RangeEnd = All, CountOnly = true }, cancellationToken: cancellationToken);
-        return (answer.Header.Revision, answer.Count);
+        return (response.Header.Revision, response.Count);
     }
 
     /// <summary>All key-values at a revision.</summary>
@@ -43,9 +43,9 @@ internal sealed class KeyPages(EtcdEndpoint server)
     {
         for (var pages = new KeyPages(server); !pages.IsAtEnd;)
         {
-            foreach (var pair in await pages.Next(revision, cancellationToken))
+            foreach (var keyValue in await pages.Next(revision, cancellationToken))
             {
-                yield return pair;
+                yield return keyValue;
             }
         }
     }
@@ -54,7 +54,7 @@ internal sealed class KeyPages(EtcdEndpoint server)
     public async Task<IReadOnlyList<KeyValue>> Next(long revision, CancellationToken cancellationToken)
     {
         var limit = _limit;
-        _limit = Math.Max(MinPairs, limit / 4);
+        _limit = Math.Max(MinKeyValues, limit / 4);
         var page = await server.Kv.RangeAsync(
             new RangeRequest { Key = First, RangeEnd = All, Limit = limit, Revision = revision }, cancellationToken: cancellationToken);
         IsAtEnd = !page.More;
@@ -71,10 +71,10 @@ internal sealed class KeyPages(EtcdEndpoint server)
     private void Plan(RangeResponse page)
     {
         var bytes = page.CalculateSize();
-        _pairs += page.Kvs.Count;
+        _keyValues += page.Kvs.Count;
         _bytes += bytes;
-        _largest = Math.Max(page.Kvs.Max(static pair => pair.Value.Length), _largest * 3 / 4);
-        var expected = Math.Max(Math.Max(bytes / page.Kvs.Count, _bytes / _pairs), Math.Max(1, _largest / 8));
-        _limit = (int)Math.Clamp(PageBytes / expected, MinPairs, Math.Clamp(2 * page.Kvs.Count, MinPairs, MaxPairs));
+        _largest = Math.Max(page.Kvs.Max(static keyValue => keyValue.Value.Length), _largest * 3 / 4);
+        var expected = Math.Max(Math.Max(bytes / page.Kvs.Count, _bytes / _keyValues), Math.Max(1, _largest / 8));
+        _limit = (int)Math.Clamp(PageBytes / expected, MinKeyValues, Math.Clamp(2 * page.Kvs.Count, MinKeyValues, MaxKeyValues));
     }
 }

@@ -50,7 +50,7 @@ internal sealed class LiveImport(EtcdEndpoint source, EtcdEndpoint target, bool 
                 catch (RpcException exception) when (EtcdEndpoint.IsPassing(exception) && !cancellationToken.IsCancellationRequested)
                 {
                     await Console.Error.WriteLineAsync($"granary: {exception.Status.Detail}; trying again");
-                    await BeginAnew(cancellationToken);
+                    await Restart(cancellationToken);
                 }
 
                 // The target may have lost leases and their keys meanwhile, which the comparison finds. The watch delivers the deletions in between.
@@ -83,12 +83,12 @@ internal sealed class LiveImport(EtcdEndpoint source, EtcdEndpoint target, bool 
             catch (RpcException exception) when (EtcdEndpoint.IsPassing(exception) && !cancellationToken.IsCancellationRequested)
             {
                 _writer.Reset();
-                await BeginAnew(cancellationToken);
+                await Restart(cancellationToken);
             }
         }
     }
 
-    private async Task BeginAnew(CancellationToken cancellationToken)
+    private async Task Restart(CancellationToken cancellationToken)
     {
         await Task.Delay(RetryInterval, time, cancellationToken);
         await source.LogInAgain(cancellationToken);
@@ -146,15 +146,15 @@ internal sealed class LiveImport(EtcdEndpoint source, EtcdEndpoint target, bool 
         return revision;
     }
 
-    private async Task<(long Written, long Extra)> Copy(IAsyncEnumerable<PairDifference> differences, CancellationToken cancellationToken)
+    private async Task<(long Written, long Extra)> Copy(IAsyncEnumerable<KeyValueDifference> differences, CancellationToken cancellationToken)
     {
         long written = 0;
         long extra = 0;
         await foreach (var difference in differences)
         {
-            if (difference.Wanted is { } pair)
+            if (difference.Wanted is { } keyValue)
             {
-                await _writer.Put(pair, cancellationToken);
+                await _writer.Put(keyValue, cancellationToken);
                 written++;
             }
             else if (delete)
@@ -172,7 +172,7 @@ internal sealed class LiveImport(EtcdEndpoint source, EtcdEndpoint target, bool 
         return (written, extra);
     }
 
-    private async IAsyncEnumerable<PairDifference> Differences(
+    private async IAsyncEnumerable<KeyValueDifference> Differences(
         long sourceRevision, Action<long> looked, [EnumeratorCancellation] CancellationToken cancellationToken)
     {
         await using var wanted = KeyPages.Read(source, sourceRevision, cancellationToken).GetAsyncEnumerator(cancellationToken);
@@ -192,7 +192,7 @@ internal sealed class LiveImport(EtcdEndpoint source, EtcdEndpoint target, bool 
 
             if (order > 0)
             {
-                yield return new PairDifference(there.Current.Key, null);
+                yield return new KeyValueDifference(there.Current.Key, null);
             }
             else if (
                 order < 0
@@ -200,7 +200,7 @@ internal sealed class LiveImport(EtcdEndpoint source, EtcdEndpoint target, bool 
                 || wanted.Current.Lease != there.Current.Lease
                 || _writer.HasGranted(wanted.Current.Lease))
             {
-                yield return new PairDifference(wanted.Current.Key, wanted.Current);
+                yield return new KeyValueDifference(wanted.Current.Key, wanted.Current);
             }
 
             if (order <= 0)

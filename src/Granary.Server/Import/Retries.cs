@@ -8,7 +8,7 @@ namespace Granary.Server.Import;
 /// </summary>
 internal sealed class Retries(string address, TimeProvider time)
 {
-    private static readonly TimeSpan Patience = TimeSpan.FromMinutes(1);
+    private static readonly TimeSpan WaitTimeout = TimeSpan.FromMinutes(1);
     private static readonly TimeSpan Interval = TimeSpan.FromSeconds(1);
 
     private readonly Lock _gate = new();
@@ -50,7 +50,7 @@ internal sealed class Retries(string address, TimeProvider time)
     {
         lock (_gate)
         {
-            return _reached is { } reached && time.GetElapsedTime(reached) < Patience;
+            return _reached is { } reached && time.GetElapsedTime(reached) < WaitTimeout;
         }
     }
 

@@ -54,16 +54,16 @@ internal sealed class StateCopy
 
     private async Task<Func<CancellationToken, RestoredCounts>> Run(HistoryFetch history, long compacted, long count, CancellationToken cancellationToken)
     {
-        await FetchPairs(compacted, _progress.Begin("fetching keys", count), cancellationToken);
+        await FetchKeyValues(compacted, _progress.Begin("fetching keys", count), cancellationToken);
         var (revision, leases) = await FetchLeases(history, cancellationToken);
         var alarms = await Try(async () => (await _source.Maintenance.AlarmAsync(new AlarmRequest(), cancellationToken: cancellationToken)).Alarms, cancellationToken);
         var authRevision = await Try(() => FindAuthRevision(cancellationToken), cancellationToken);
         return stop => _load.Complete(revision, leases, alarms, authRevision, bytes => _progress.Begin("loading changes", bytes), stop);
     }
 
-    private async Task FetchPairs(long compacted, Action<long> fetched, CancellationToken cancellationToken)
+    private async Task FetchKeyValues(long compacted, Action<long> fetched, CancellationToken cancellationToken)
     {
-        _load.BeginPairs(ByteString.Empty, compacted);
+        _load.BeginKeyValues(ByteString.Empty, compacted);
         if (compacted < 0)
         {
             // The source was never compacted, so the watch delivers every change.
@@ -82,13 +82,13 @@ internal sealed class StateCopy
             {
                 // The rest as of a later revision: what came between is among the changes.
                 compacted = await Try(() => CompactedRevision.Find(_source, cancellationToken), cancellationToken);
-                _load.BeginPairs(pages.First, compacted);
+                _load.BeginKeyValues(pages.First, compacted);
                 continue;
             }
 
-            foreach (var pair in page)
+            foreach (var keyValue in page)
             {
-                _load.AddPair(pair);
+                _load.AddKeyValue(keyValue);
             }
 
             fetched(page.Count);

@@ -35,13 +35,13 @@ internal sealed class TargetWriter(EtcdEndpoint source, EtcdEndpoint target)
     /// <summary>Whether the pending txn already changes the key; a txn may change a key only once.</summary>
     public bool Holds(ByteString key) => _keys.Contains(key);
 
-    public async Task Put(KeyValue pair, CancellationToken cancellationToken)
+    public async Task Put(KeyValue keyValue, CancellationToken cancellationToken)
     {
-        var lease = await EnsureLease(pair.Lease, cancellationToken) ? pair.Lease : 0;
+        var lease = await EnsureLease(keyValue.Lease, cancellationToken) ? keyValue.Lease : 0;
         await Add(
-            pair.Key,
-            pair.Value.Length,
-            new RequestOp { RequestPut = new PutRequest { Key = pair.Key, Value = pair.Value, Lease = lease } },
+            keyValue.Key,
+            keyValue.Value.Length,
+            new RequestOp { RequestPut = new PutRequest { Key = keyValue.Key, Value = keyValue.Value, Lease = lease } },
             cancellationToken);
     }
 

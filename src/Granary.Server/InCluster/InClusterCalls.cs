@@ -38,13 +38,13 @@ internal sealed class InClusterCalls : ICalls
     }
 
     public async Task<TResponse> Ask<TRequest, TResponse>(
-        UnaryMethod<TRequest, TResponse> method, TRequest request, CancellationToken cancellationToken, TimeSpan? atMost = null)
+        UnaryMethod<TRequest, TResponse> method, TRequest request, CancellationToken cancellationToken, TimeSpan? atMax = null)
         where TRequest : IMessage
         where TResponse : class, IMessage<TResponse>
     {
         using var activity = Telemetry.Source.StartActivity(method.Name, ActivityKind.Client);
         var start = _time.GetTimestamp();
-        var timeout = atMost < _timeout ? atMost.Value : _timeout;
+        var timeout = atMax < _timeout ? atMax.Value : _timeout;
         using var ends = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
         ends.CancelAfter(timeout);
         var deadline = _time.GetUtcNow().UtcDateTime + timeout;
@@ -91,37 +91,37 @@ internal sealed class InClusterCalls : ICalls
 
     // The hub keeps the keys, whose arrays are the caller's.
     public IAsyncEnumerable<WatchPart> Watch(WatchCreateRequest request, CancellationToken cancellationToken) => Stream<WatchResponse, WatchPart>(
-        WatchMethod, (answers, call) => _methods.Watch(Copy(request), answers, call), WatchPart.Of, cancellationToken);
+        WatchMethod, (responses, call) => _methods.Watch(Copy(request), responses, call), WatchPart.Of, cancellationToken);
 
     // Copy each response, because the service reuses a blob's buffer.
     public IAsyncEnumerable<SnapshotResponse> Snapshot(SnapshotRequest request, CancellationToken cancellationToken) => Stream<SnapshotResponse, SnapshotResponse>(
-        SnapshotMethod, (answers, call) => _methods.Snapshot(request, answers, call), Copy, cancellationToken);
+        SnapshotMethod, (responses, call) => _methods.Snapshot(request, responses, call), Copy, cancellationToken);
 
     public void Dispose()
     {
         // It has nothing of its own: calls end with the server, and are refused when that is gone.
     }
 
-    private async IAsyncEnumerable<TAnswer> Stream<T, TAnswer>(
+    private async IAsyncEnumerable<TResponse> Stream<T, TResponse>(
         string method,
         Func<IServerStreamWriter<T>, InClusterCall, Task> serve,
-        Func<T, TAnswer> answer,
+        Func<T, TResponse> answer,
         [EnumeratorCancellation] CancellationToken cancellationToken)
     {
         using var ends = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
-        var answers = Channel.CreateBounded<TAnswer>(new BoundedChannelOptions(Waiting) { SingleReader = true, SingleWriter = true });
+        var responses = Channel.CreateBounded<TResponse>(new BoundedChannelOptions(Waiting) { SingleReader = true, SingleWriter = true });
 
         // Not in the turns of the grain that asks.
         RequestContext.Clear();
         var call = new InClusterCall(method, _caller, DateTime.MaxValue, ends.Token);
-        var serving = Task.Run(() => Serve(() => serve(new ChannelAnswers<T, TAnswer>(answers.Writer, answer), call), call, answers.Writer), CancellationToken.None);
+        var serving = Task.Run(() => Serve(() => serve(new ChannelResponses<T, TResponse>(responses.Writer, answer), call), call, responses.Writer), CancellationToken.None);
         try
         {
             while (true)
             {
                 try
                 {
-                    if (!await answers.Reader.WaitToReadAsync(cancellationToken).ConfigureAwait(false))
+                    if (!await responses.Reader.WaitToReadAsync(cancellationToken).ConfigureAwait(false))
                     {
                         yield break;
                     }
@@ -132,7 +132,7 @@ internal sealed class InClusterCalls : ICalls
                     throw Failures.Exception(exception, mayHaveHappened: false);
                 }
 
-                while (answers.Reader.TryRead(out var next))
+                while (responses.Reader.TryRead(out var next))
                 {
                     yield return next;
                 }
@@ -146,7 +146,7 @@ internal sealed class InClusterCalls : ICalls
     }
 
     // The call ends when the service returns, even if its remaining responses are never read.
-    private static async Task Serve<T>(Func<Task> serve, InClusterCall call, ChannelWriter<T> answers)
+    private static async Task Serve<T>(Func<Task> serve, InClusterCall call, ChannelWriter<T> responses)
     {
         try
         {
@@ -155,11 +155,11 @@ internal sealed class InClusterCalls : ICalls
                 await serve();
             }
 
-            answers.Complete();
+            responses.Complete();
         }
         catch (Exception exception)
         {
-            answers.Complete(exception);
+            responses.Complete(exception);
         }
     }
 

@@ -20,7 +20,7 @@ internal sealed class InClusterMethods : IDisposable
     private readonly MaintenanceService _maintenance;
     private readonly LeaseService _leases;
     private readonly ILeadership _leadership;
-    private readonly LastingCalls _lasting;
+    private readonly LongRunningCalls _longRunning;
     private readonly RpcMetrics _metrics;
     private readonly Interceptor? _audit;
     private volatile bool _isClosed;
@@ -33,12 +33,12 @@ internal sealed class InClusterMethods : IDisposable
         ClusterService cluster,
         AuthService auth,
         ILeadership leadership,
-        LastingCalls lasting,
+        LongRunningCalls longRunning,
         RpcMetrics metrics,
         ServerOptions options,
         IServiceProvider services)
     {
-        (_watches, _maintenance, _leases, _leadership, _lasting, _metrics) = (watches, maintenance, leases, leadership, lasting, metrics);
+        (_watches, _maintenance, _leases, _leadership, _longRunning, _metrics) = (watches, maintenance, leases, leadership, longRunning, metrics);
         _audit = options.AuditLog is null ? null : ActivatorUtilities.CreateInstance<AuditInterceptor>(services);
         Add(UnaryMethods.Range, kv.Range);
         Add(UnaryMethods.Put, kv.Put);
@@ -84,7 +84,7 @@ internal sealed class InClusterMethods : IDisposable
     public IEnumerable<string> Names => _unary.Keys;
 
     /// <summary>Whether the server is stopping, and serves no more calls.</summary>
-    public bool AreEnding => _lasting.AreEnding;
+    public bool AreEnding => _longRunning.AreEnding;
 
     /// <exception cref="RpcException">The service's error.</exception>
     public Task<TResponse> Call<TRequest, TResponse>(UnaryMethod<TRequest, TResponse> method, TRequest request, InClusterCall call)
@@ -118,7 +118,7 @@ internal sealed class InClusterMethods : IDisposable
     private void Check(InClusterCall call)
     {
         ObjectDisposedException.ThrowIf(_isClosed, typeof(GranaryHost));
-        CallErrors.ThrowIf(_leadership.IsLearner && !LearnerCalls.Answers(call.Method) ? EtcdError.NotSupportedForLearner : null);
+        CallErrors.ThrowIf(_leadership.IsLearner && !LearnerCalls.Serves(call.Method) ? EtcdError.NotSupportedForLearner : null);
     }
 
     private void Add<TRequest, TResponse>(UnaryMethod<TRequest, TResponse> method, UnaryServerMethod<TRequest, TResponse> serve)
@@ -133,7 +133,7 @@ internal sealed class InClusterMethods : IDisposable
 
     private async Task<LeaseKeepAliveResponse> KeepAlive(LeaseKeepAliveRequest request, ServerCallContext call)
     {
-        var answers = new OneAnswer<LeaseKeepAliveResponse>();
+        var answers = new OneResponse<LeaseKeepAliveResponse>();
         await _leases.LeaseKeepAlive(new OneRequest<LeaseKeepAliveRequest>(request), answers, call);
         return answers.Message ?? throw CallErrors.Of(EtcdError.Stopped);
     }

@@ -6,15 +6,15 @@ namespace Granary.Server.Listening;
 /// Limits the number of connections, and separately that of pending ones, which have not yet completed the TLS handshake and sent their
 /// first bytes. When either limit is exceeded, the oldest pending connection is closed; established ones are kept.
 /// </summary>
-/// <param name="most">The maximum number of connections.</param>
-/// <param name="mostStrangers">The maximum number of pending connections.</param>
-internal sealed class ConnectionBound(int most, int mostStrangers)
+/// <param name="max">The maximum number of connections.</param>
+/// <param name="maxSilent">The maximum number of pending connections.</param>
+internal sealed class ConnectionBound(int max, int maxSilent)
 {
     /// <summary>A server's limit on pending connections, each of which holds the state of a handshake.</summary>
-    public const int MostStrangers = 4096;
+    public const int MaxSilentConnections = 4096;
 
     private readonly Lock _lock = new();
-    private readonly LinkedList<ConnectionContext> _strangers = new();
+    private readonly LinkedList<ConnectionContext> _silent = new();
     private int _known;
     private long _refused;
 
@@ -25,7 +25,7 @@ internal sealed class ConnectionBound(int most, int mostStrangers)
         {
             lock (_lock)
             {
-                return _known + _strangers.Count;
+                return _known + _silent.Count;
             }
         }
     }
@@ -36,17 +36,17 @@ internal sealed class ConnectionBound(int most, int mostStrangers)
     /// <summary>Serves a connection, or cuts one off.</summary>
     public async Task Serve(ConnectionContext connection, ConnectionDelegate next)
     {
-        var stranger = new LinkedListNode<ConnectionContext>(connection);
-        var place = new Place(this, stranger);
+        var silent = new LinkedListNode<ConnectionContext>(connection);
+        var place = new Place(this, silent);
         connection.Features.Set(place);
         ConnectionContext? tooMany = null;
         lock (_lock)
         {
-            _strangers.AddLast(stranger);
-            if (_strangers.Count > mostStrangers || _known + _strangers.Count > most)
+            _silent.AddLast(silent);
+            if (_silent.Count > maxSilent || _known + _silent.Count > max)
             {
-                tooMany = _strangers.First!.Value;
-                _strangers.RemoveFirst();
+                tooMany = _silent.First!.Value;
+                _silent.RemoveFirst();
             }
         }
 
@@ -72,7 +72,7 @@ internal sealed class ConnectionBound(int most, int mostStrangers)
     /// <summary>Marks a connection as established, because its client has sent data.</summary>
     public static void Known(ConnectionContext connection) => connection.Features.Get<Place>()!.Know();
 
-    private sealed class Place(ConnectionBound bound, LinkedListNode<ConnectionContext> stranger)
+    private sealed class Place(ConnectionBound bound, LinkedListNode<ConnectionContext> silent)
     {
         private bool _isKnown;
 
@@ -81,9 +81,9 @@ internal sealed class ConnectionBound(int most, int mostStrangers)
             lock (bound._lock)
             {
                 // One that was cut off in the meantime counts no more.
-                if (stranger.List is not null)
+                if (silent.List is not null)
                 {
-                    bound._strangers.Remove(stranger);
+                    bound._silent.Remove(silent);
                     bound._known++;
                     _isKnown = true;
                 }
@@ -98,9 +98,9 @@ internal sealed class ConnectionBound(int most, int mostStrangers)
                 {
                     bound._known--;
                 }
-                else if (stranger.List is not null)
+                else if (silent.List is not null)
                 {
-                    bound._strangers.Remove(stranger);
+                    bound._silent.Remove(silent);
                 }
             }
         }

@@ -28,7 +28,7 @@ internal static class Listeners
     private const int AskedTimes = 9;
 
     // Monitoring has its own small limit, so that it can connect even when the client limit is reached.
-    private const int MostMonitoring = 64;
+    private const int MaxMonitoring = 64;
 
     public static void Configure(KestrelServerOptions kestrel, ServerOptions options)
     {
@@ -58,7 +58,7 @@ internal static class Listeners
         var onClientPort = options.ListenClientHttpUrls.Count > 0 ? ListenerPurpose.Grpc : ListenerPurpose.All;
         Listen(kestrel, options, options.ListenClientUrls, onClientPort, clients, traffic);
         Listen(kestrel, options, options.ListenClientHttpUrls, ListenerPurpose.Http, clients, traffic);
-        Listen(kestrel, options, options.ListenMetricsUrls, ListenerPurpose.Monitoring, new ConnectionBound(MostMonitoring, MostMonitoring), traffic: null);
+        Listen(kestrel, options, options.ListenMetricsUrls, ListenerPurpose.Monitoring, new ConnectionBound(MaxMonitoring, MaxMonitoring), traffic: null);
     }
 
     public static void Configure(SocketTransportOptions sockets)

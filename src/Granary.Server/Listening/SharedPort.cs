@@ -20,8 +20,8 @@ internal static class SharedPort
 
     /// <param name="listen">The listener.</param>
     /// <param name="feature">What it serves.</param>
-    /// <param name="patience">How long a new connection may remain silent.</param>
-    public static void ServeBoth(this ListenOptions listen, ListenerFeature feature, TimeSpan patience)
+    /// <param name="timeout">How long a new connection may remain silent.</param>
+    public static void ServeBoth(this ListenOptions listen, ListenerFeature feature, TimeSpan timeout)
     {
         listen.Protocols = HttpProtocols.Http1AndHttp2;
         listen.Use(next => async connection =>
@@ -29,12 +29,12 @@ internal static class SharedPort
             connection.Features.Set(feature);
             // A stopping server does not wait for connections that have sent no data.
             var stopping = connection.Features.Get<IConnectionLifetimeNotificationFeature>()?.ConnectionClosedRequested ?? CancellationToken.None;
-            using var tooLate = CancellationTokenSource.CreateLinkedTokenSource(connection.ConnectionClosed, stopping);
-            tooLate.CancelAfter(patience);
+            using var deadline = CancellationTokenSource.CreateLinkedTokenSource(connection.ConnectionClosed, stopping);
+            deadline.CancelAfter(timeout);
             bool isHttp2;
             try
             {
-                isHttp2 = await BeginsWithPreface(connection.Transport.Input, tooLate.Token);
+                isHttp2 = await BeginsWithPreface(connection.Transport.Input, deadline.Token);
             }
             catch (Exception exception) when (exception is OperationCanceledException or ConnectionResetException or IOException)
             {

@@ -14,10 +14,10 @@ internal sealed class Campaign(
     PostgresDatabase database, SharedLog log, MemberDirectory members, ReplicaComparison comparison, ILocalSiloDetails silo, SiloFailure failure, ServerOptions options, ILogger<Campaign> logger)
     : IHostedService
 {
-    private static readonly TimeSpan LookInterval = TimeSpan.FromMilliseconds(100);
+    private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(100);
 
     // No clients are served during the comparison.
-    private static readonly TimeSpan ComparisonPatience = TimeSpan.FromMinutes(1);
+    private static readonly TimeSpan ComparisonTimeout = TimeSpan.FromMinutes(1);
 
     public async Task StartAsync(CancellationToken cancellationToken)
     {
@@ -40,7 +40,7 @@ internal sealed class Campaign(
             cancellationToken);
         directory.MarkSharedLog(self.Id);
         log.Begin(new Candidate(self.Id, address, process));
-        _ = GiveUpWithSilo();
+        _ = ResignWhenSiloFails();
         while (!log.IsServing)
         {
             if (log.Failure is { } failure)
@@ -48,11 +48,11 @@ internal sealed class Campaign(
                 throw new SettingsException(failure);
             }
 
-            await log.Changed(log.Leader, cancellationToken).WaitAsync(LookInterval, cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await log.Changed(log.Leader, cancellationToken).WaitAsync(PollInterval, cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             cancellationToken.ThrowIfCancellationRequested();
         }
 
-        if (options.InitialCorruptCheck && await comparison.Differing(ComparisonPatience, cancellationToken) is var (revision, differing) && differing.Contains(self.Id))
+        if (options.InitialCorruptCheck && await comparison.Differing(ComparisonTimeout, cancellationToken) is var (revision, differing) && differing.Contains(self.Id))
         {
             throw new SettingsException(
                 $"{options.EffectiveDataDirectory} differs from the other members' replicas at revision {revision}: move that directory away and restart. The replica is then rebuilt from the database");
@@ -60,16 +60,16 @@ internal sealed class Campaign(
     }
 
     // Relinquish leadership even after the shutdown timeout, because other members are waiting for it.
-    public Task StopAsync(CancellationToken cancellationToken) => GiveUp();
+    public Task StopAsync(CancellationToken cancellationToken) => Resign();
 
-    private Task GiveUp() => Task.Factory.StartNew(log.Stop, CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default);
+    private Task Resign() => Task.Factory.StartNew(log.Stop, CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default);
 
     /// <summary>
     /// Relinquishes leadership when the silo is declared dead. The others can no longer reach it, and one must take over before this process exits.
     /// </summary>
-    private async Task GiveUpWithSilo()
+    private async Task ResignWhenSiloFails()
     {
         await failure.Failed;
-        await GiveUp();
+        await Resign();
     }
 }

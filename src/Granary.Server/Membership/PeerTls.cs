@@ -47,7 +47,7 @@ internal sealed partial class PeerTls
         if (IsByDatabase)
         {
             database.WhenReachable(
-                session => PostgresMembers.NoteCertificate(session, database, options.Name, Thumbprint(_material.Server.TargetCertificate)), logger, cancellationToken);
+                session => PostgresMembers.RegisterCertificate(session, database, options.Name, Thumbprint(_material.Server.TargetCertificate)), logger, cancellationToken);
         }
     }
 

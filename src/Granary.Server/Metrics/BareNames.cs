@@ -18,7 +18,7 @@ internal sealed class BareNames(RequestDelegate exporter)
         var isPacked = context.Request.GetTypedHeaders().AcceptEncoding.Any(static one => one.Value == Gzip && one.Quality is not 0);
         context.Request.Headers.Remove(HeaderNames.AcceptEncoding);
 
-        var answer = context.Response.Body;
+        var response = context.Response.Body;
         using var page = new MemoryStream();
         context.Response.Body = page;
         try
@@ -27,18 +27,18 @@ internal sealed class BareNames(RequestDelegate exporter)
         }
         finally
         {
-            context.Response.Body = answer;
+            context.Response.Body = response;
         }
 
         var bare = page.GetBuffer().AsMemory(0, WithoutEmptyBraces(page.GetBuffer().AsSpan(0, (int)page.Length)));
         if (!isPacked)
         {
-            await answer.WriteAsync(bare, context.RequestAborted);
+            await response.WriteAsync(bare, context.RequestAborted);
             return;
         }
 
         context.Response.Headers.ContentEncoding = Gzip;
-        await using var packed = new GZipStream(answer, CompressionLevel.Fastest, leaveOpen: true);
+        await using var packed = new GZipStream(response, CompressionLevel.Fastest, leaveOpen: true);
         await packed.WriteAsync(bare, context.RequestAborted);
     }
 

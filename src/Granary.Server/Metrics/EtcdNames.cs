@@ -61,7 +61,7 @@ internal static class EtcdNames
     public static IReadOnlyList<EtcdName> Of(string instrument) => ByInstrument.GetValueOrDefault(instrument) ?? [];
 
     /// <summary>The largest number of etcd names that any instrument has.</summary>
-    public static int MostNames { get; } = ByInstrument.Values.Max(names => names.Length);
+    public static int MaxNames { get; } = ByInstrument.Values.Max(names => names.Length);
 
     public static double[] BoundsOf(string? unit) => unit == "s" ? DurationSeconds : [.. Doubling(1, 13)];
 

@@ -20,8 +20,8 @@ internal static class MetricsExtensions
 
     // Memory for a metric's cardinality limit is allocated up front. None of these metrics comes close to its limit. The RPC metrics, by method and status,
     // keep the default of 2000.
-    private const int MostSeries = 100;
-    private const int MostSeriesOfOthers = 500;
+    private const int MaxSeries = 100;
+    private const int MaxSeriesOfOthers = 500;
 
     private static readonly string[] MeterNames =
     [
@@ -48,7 +48,7 @@ internal static class MetricsExtensions
                 .SetMaxMetricStreams(2000)
                 .AddView(instrument =>
                     IsOurs(instrument) && instrument.Unit != Milliseconds ? Named(instrument, instrument.Name, EtcdNames.BoundsOf(instrument.Unit)) : null);
-            for (var i = 0; i < EtcdNames.MostNames; i++)
+            for (var i = 0; i < EtcdNames.MaxNames; i++)
             {
                 var which = i;
                 metrics.AddView(instrument => IsOurs(instrument) && EtcdNames.Of(instrument.Name) is var names && names.Count > which
@@ -59,7 +59,7 @@ internal static class MetricsExtensions
             metrics.AddView(instrument =>
                 IsOfAnotherHost(instrument) ? MetricStreamConfiguration.Drop
                 : IsOurs(instrument) || instrument.Meter.Name == RpcMetrics.MeterName ? null
-                : new MetricStreamConfiguration { CardinalityLimit = MostSeriesOfOthers });
+                : new MetricStreamConfiguration { CardinalityLimit = MaxSeriesOfOthers });
 
             metrics.AddPrometheusExporter(prometheus =>
             {
@@ -120,6 +120,6 @@ internal static class MetricsExtensions
 
     private static MetricStreamConfiguration Named(Instrument instrument, string name, double[] bounds) =>
         instrument.GetType().GetGenericTypeDefinition() == typeof(Histogram<>)
-            ? new ExplicitBucketHistogramConfiguration { Name = name, Boundaries = bounds, CardinalityLimit = MostSeries }
-            : new MetricStreamConfiguration { Name = name, CardinalityLimit = MostSeries };
+            ? new ExplicitBucketHistogramConfiguration { Name = name, Boundaries = bounds, CardinalityLimit = MaxSeries }
+            : new MetricStreamConfiguration { Name = name, CardinalityLimit = MaxSeries };
 }

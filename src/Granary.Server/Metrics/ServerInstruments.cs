@@ -30,14 +30,14 @@ internal sealed class ServerInstruments
         CompactionWorker compaction,
         TrafficCounter traffic,
         ConnectionBound connections,
-        AnswerBudget answers,
+        ResponseBudget responses,
         ServerOptions options,
         TimeProvider time,
         IMeterFactory meters)
     {
         _replica = replica;
         _meter = meters.Create(MeterName);
-        AddStore(replica, new LatestFigures(() => replica.Store.Figures, time));
+        AddStore(replica, new CachedStatistics(() => replica.Store.Statistics, time));
         AddServer(log, leadership, barrier, options);
 
         Gauge("etcd_debugging_mvcc_current_revision", "The store's revision.", () => replica.State.Revision);
@@ -50,9 +50,9 @@ internal sealed class ServerInstruments
             "Revisions that are applied and that the watch hub has not delivered yet.",
             () => watches.DeliveredRevision is var delivered and > 0 ? Math.Max(0, replica.State.Revision - delivered) : 0);
 
-        Gauge("granary.answers.memory.bytes", "Memory reserved by large responses, from when they are read until they are sent.", () => answers.Bytes);
-        Counter("granary.answers.large", "Large responses served.", () => answers.LargeCount);
-        Gauge("granary.answers.waiting", "Large responses waiting for memory.", () => answers.WaitingCount);
+        Gauge("granary.answers.memory.bytes", "Memory reserved by large responses, from when they are read until they are sent.", () => responses.Bytes);
+        Counter("granary.answers.large", "Large responses served.", () => responses.LargeCount);
+        Gauge("granary.answers.waiting", "Large responses waiting for memory.", () => responses.WaitingCount);
 
         Counter("etcd_network_client_grpc_received_bytes_total", "Bytes received on client connections.", () => traffic.ReceivedBytes);
         Counter("etcd_network_client_grpc_sent_bytes_total", "Bytes sent on client connections.", () => traffic.SentBytes);
@@ -60,31 +60,31 @@ internal sealed class ServerInstruments
         Counter("granary.connections.refused", "Client connections closed because of the connection limit.", () => connections.Refused);
     }
 
-    private void AddStore(Replica replica, LatestFigures figures)
+    private void AddStore(Replica replica, CachedStatistics statistics)
     {
-        Gauge("etcd_mvcc_db_total_size_in_bytes", "Size of the store, in bytes.", () => figures.Value.SizeBytes);
-        Gauge("etcd_mvcc_db_total_size_in_use_in_bytes", "Estimated size of the live data in the store, in bytes.", () => figures.Value.InUseBytes);
+        Gauge("etcd_mvcc_db_total_size_in_bytes", "Size of the store, in bytes.", () => statistics.Value.SizeBytes);
+        Gauge("etcd_mvcc_db_total_size_in_use_in_bytes", "Estimated size of the live data in the store, in bytes.", () => statistics.Value.InUseBytes);
         Gauge("etcd_mvcc_db_open_read_transactions", "Replica views held open by readers.", () => Math.Max(0, replica.OpenViewCount - 1));
         Gauge("granary.replica.views.open", "Open replica views, including the current one.", () => replica.OpenViewCount);
-        Gauge("etcd_debugging_mvcc_keys_total", "Estimated number of keys.", () => figures.Value.KeysCount);
-        Gauge("granary.store.memtable.bytes", "Bytes in memtables that are not yet flushed to disk.", () => figures.Value.MemtableBytes);
-        Gauge("granary.store.cache.bytes", "Bytes in RocksDB's block cache.", () => figures.Value.BlockCacheBytes);
+        Gauge("etcd_debugging_mvcc_keys_total", "Estimated number of keys.", () => statistics.Value.KeysCount);
+        Gauge("granary.store.memtable.bytes", "Bytes in memtables that are not yet flushed to disk.", () => statistics.Value.MemtableBytes);
+        Gauge("granary.store.cache.bytes", "Bytes in RocksDB's block cache.", () => statistics.Value.BlockCacheBytes);
         Gauge("granary.store.compaction.pending.bytes", "Estimated bytes that pending RocksDB compactions must rewrite.",
-            () => figures.Value.PendingCompactionBytes);
-        Gauge("granary.store.compactions.running", "RocksDB compactions in progress.", () => figures.Value.RunningCompactionsCount);
-        Gauge("granary.store.flushes.running", "Memtable flushes in progress.", () => figures.Value.RunningFlushesCount);
-        Gauge("granary.store.snapshots", "Open RocksDB snapshots. Views between two drains of the write buffer share one.", () => figures.Value.SnapshotsCount);
+            () => statistics.Value.PendingCompactionBytes);
+        Gauge("granary.store.compactions.running", "RocksDB compactions in progress.", () => statistics.Value.RunningCompactionsCount);
+        Gauge("granary.store.flushes.running", "Memtable flushes in progress.", () => statistics.Value.RunningFlushesCount);
+        Gauge("granary.store.snapshots", "Open RocksDB snapshots. Views between two drains of the write buffer share one.", () => statistics.Value.SnapshotsCount);
     }
 
     private void AddServer(ICommitLog log, ILeadership leadership, ReadBarrier barrier, ServerOptions options)
     {
-        Gauge("etcd_server_has_leader", "1 if the cluster has a leader, otherwise 0.", () => leadership.IsHeard ? 1 : 0);
+        Gauge("etcd_server_has_leader", "1 if the cluster has a leader, otherwise 0.", () => leadership.IsLeaderAlive ? 1 : 0);
         Gauge("etcd_server_is_leader", "1 if this member is the leader, otherwise 0.", () => log.IsLeading ? 1 : 0);
         Gauge("etcd_server_is_learner", "1 if this member is a learner, otherwise 0.", () => leadership.IsLearner ? 1 : 0);
         Gauge("etcd_server_quota_backend_bytes", "The storage quota, in bytes.", () => options.QuotaBackendBytes);
         Gauge("etcd_server_snapshot_apply_in_progress_total", "Snapshots from other members being applied. Always 0.", static () => 0);
         Gauge("granary.log.writable", "1 if the log accepts writes; 0 if it has failed, is unreachable or is short of disk space.",
-            () => leadership.IsHeard && log.Shortage is null ? 1 : 0);
+            () => leadership.IsLeaderAlive && log.Shortage is null ? 1 : 0);
         Gauge("granary.alarms", "Active alarms.", () => _replica.State.Alarms.Count);
 
         _meter.CreateObservableGauge("etcd_debugging_server_alarms", Alarms, description: "1 for each active alarm of each member.");

@@ -12,7 +12,7 @@ namespace Granary.Server.Tls;
 internal sealed partial class ServerTls
 {
     // Checking the files on every handshake would be too expensive.
-    private static readonly TimeSpan LookInterval = TimeSpan.FromMilliseconds(500);
+    private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(500);
 
     private static readonly TlsCipherSuite[] SuitesOfTls13 =
         [TlsCipherSuite.TLS_AES_128_GCM_SHA256, TlsCipherSuite.TLS_AES_256_GCM_SHA384, TlsCipherSuite.TLS_CHACHA20_POLY1305_SHA256];
@@ -45,7 +45,7 @@ internal sealed partial class ServerTls
     /// <summary>Returns the options for one handshake, which record in the attempt why a client is rejected.</summary>
     public SslServerAuthenticationOptions ForHandshake(HandshakeAttempt attempt)
     {
-        if (_time.GetElapsedTime(Interlocked.Read(ref _lookedAt)) >= LookInterval && _looking.TryEnter())
+        if (_time.GetElapsedTime(Interlocked.Read(ref _lookedAt)) >= PollInterval && _looking.TryEnter())
         {
             try
             {

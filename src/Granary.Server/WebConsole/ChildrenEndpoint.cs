@@ -27,10 +27,10 @@ internal sealed class ChildrenEndpoint(GrainRouter router, Leading leading, Call
 
     public const string FullPath = "/console/" + Path;
 
-    private const int MostEntries = 1000;
+    private const int MaxEntries = 1000;
 
     // A page ends after the key that exceeds this size.
-    private const int MostBytes = 1 << 20;
+    private const int MaxBytes = 1 << 20;
 
     /// <summary>
     /// Accepts a range request as the gateway does, of which key, range_end, limit and revision are used. The query gives the prefix length in bytes
@@ -56,13 +56,13 @@ internal sealed class ChildrenEndpoint(GrainRouter router, Leading leading, Call
             request.KeysOnly = true;
             var level = Level.Of(context.Request.Query);
             EtcdException.ThrowIf(leading.IsLearner ? EtcdError.NotSupportedForLearner : null);
-            await leading.Prove(context.RequestAborted);
+            await leading.ConfirmLeadership(context.RequestAborted);
             var entries = await Find(request, level, callers.Of(context.Request.Headers), context.RequestAborted);
             await Write(context, request, entries);
         }
         catch (EtcdException exception)
         {
-            await refused.Answer(context, exception, request);
+            await refused.Respond(context, exception, request);
         }
         catch (Exception exception) when (exception is MalformedJsonException or MessageTooLargeException or FormatException)
         {
@@ -73,7 +73,7 @@ internal sealed class ChildrenEndpoint(GrainRouter router, Leading leading, Call
     /// <summary>The entries of a range, with one more than are wanted if there is one. The request gets the revision that they are of.</summary>
     private async Task<List<ByteString>> Find(RangeRequest request, Level level, Caller caller, CancellationToken cancellationToken)
     {
-        var wanted = (int)(request.Limit is > 0 and < MostEntries ? request.Limit : request.Limit = MostEntries) + 1;
+        var wanted = (int)(request.Limit is > 0 and < MaxEntries ? request.Limit : request.Limit = MaxEntries) + 1;
         var entries = new List<ByteString>();
         var from = request.Key;
 
@@ -86,9 +86,9 @@ internal sealed class ChildrenEndpoint(GrainRouter router, Leading leading, Call
             request.Revision = chunk.Revision;
             from = chunk.IsLast ? null : from;
             ahead *= 2;
-            foreach (var pair in chunk.Part.Kvs)
+            foreach (var keyValue in chunk.Part.Kvs)
             {
-                if (level.FolderOf(pair.Key) is { } folder)
+                if (level.FolderOf(keyValue.Key) is { } folder)
                 {
                     entries.Add(folder);
 
@@ -98,9 +98,9 @@ internal sealed class ChildrenEndpoint(GrainRouter router, Leading leading, Call
                     break;
                 }
 
-                entries.Add(pair.Key);
-                from = chunk.IsLast ? null : KeyRange.Successor(pair.Key);
-                if ((bytes += pair.Key.Length) > MostBytes && entries.Count > 1)
+                entries.Add(keyValue.Key);
+                from = chunk.IsLast ? null : KeyRange.Successor(keyValue.Key);
+                if ((bytes += keyValue.Key.Length) > MaxBytes && entries.Count > 1)
                 {
                     // The last one is where the next page begins.
                     request.Limit = entries.Count - 1;

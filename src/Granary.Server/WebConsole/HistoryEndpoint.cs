@@ -33,7 +33,7 @@ internal sealed class HistoryEndpoint(History history, RangeRates ranges, Caller
         }
         catch (EtcdException exception)
         {
-            await refused.Answer(context, exception);
+            await refused.Respond(context, exception);
             return;
         }
 

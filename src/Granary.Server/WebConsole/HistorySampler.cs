@@ -81,7 +81,7 @@ internal sealed partial class HistorySampler : BackgroundService
     private void Take(TimeSpan elapsed)
     {
         // First of all, since these may fail.
-        var figures = _replica.Store.Figures;
+        var statistics = _replica.Store.Statistics;
         var at = 0;
         foreach (var rate in _rates)
         {
@@ -95,8 +95,8 @@ internal sealed partial class HistorySampler : BackgroundService
         }
 
         _sample[at++] = Environment.WorkingSet;
-        _sample[at++] = figures.SizeBytes;
-        _sample[at++] = figures.InUseBytes;
+        _sample[at++] = statistics.SizeBytes;
+        _sample[at++] = statistics.InUseBytes;
         _sample[at] = _replica.State.Term;
         _ranges.Measure(elapsed);
         _history.Add(_time.GetUtcNow(), _sample);

@@ -73,11 +73,11 @@ public sealed class BoltWriter
 
     public void Add(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value)
     {
-        var room = Add(key.Length, value.Length);
-        if (!room.IsEmpty)
+        var space = Add(key.Length, value.Length);
+        if (!space.IsEmpty)
         {
-            key.CopyTo(room);
-            value.CopyTo(room[key.Length..]);
+            key.CopyTo(space);
+            value.CopyTo(space[key.Length..]);
         }
     }
 
@@ -145,10 +145,10 @@ public sealed class BoltWriter
             }
         }
 
-        var room = Add(level + 1, keyBytes, 0, number);
-        if (!room.IsEmpty)
+        var space = Add(level + 1, keyBytes, 0, number);
+        if (!space.IsEmpty)
         {
-            node.Data[..keyBytes].CopyTo(room);
+            node.Data[..keyBytes].CopyTo(space);
         }
 
         node.Clear();

@@ -16,14 +16,14 @@ internal sealed class ChangedKeys(IStoreSnapshot snapshot, KeyRange keys, long r
     private int _bytes;
 
     /// <summary>
-    /// The changed keys in key order. Null if there are too many changes for <paramref name="most"/>, counting earlier calls, or if the keys exceed the size
+    /// The changed keys in key order. Null if there are too many changes for <paramref name="max"/>, counting earlier calls, or if the keys exceed the size
     /// limit.
     /// </summary>
-    /// <param name="most">The maximum number of changes to examine.</param>
+    /// <param name="max">The maximum number of changes to examine.</param>
     /// <param name="budget">Decremented for each change examined.</param>
-    public IEnumerable<ByteString>? Find(int most, ref int budget)
+    public IEnumerable<ByteString>? Find(int max, ref int budget)
     {
-        for (; _looked < most && _bytes <= MaxBytes; _looked++, budget--)
+        for (; _looked < max && _bytes <= MaxBytes; _looked++, budget--)
         {
             if (!_events.MoveNext())
             {

@@ -19,8 +19,8 @@ internal sealed class DeferredCursor : IDisposable
     private readonly IStoreCursor _stored;
 
     // Scans the key-values in step with the lease's keys. Both are in key order, so the next version is usually one step away.
-    private readonly IStoreCursor? _pairs;
-    private bool _pairsLeft;
+    private readonly IStoreCursor? _keyValues;
+    private bool _keyValuesLeft;
     private ImmutableSortedDictionary<ByteString, long>.Enumerator _moved;
 
     // The next key of each source; the stored key is null when none is left.
@@ -47,8 +47,8 @@ internal sealed class DeferredCursor : IDisposable
             var start = new ByteWriter();
             LeaseKey.Write(start, deletion.Deletion.Lease, position.Span);
             _stored = snapshot.Scan(Family.LeaseKeys, start.Written, LeaseKey.Behind(deletion.Deletion.Lease));
-            _pairs = snapshot.Scan(Family.Latest, position.Span, null);
-            _pairsLeft = _pairs.MoveNext();
+            _keyValues = snapshot.Scan(Family.Latest, position.Span, null);
+            _keyValuesLeft = _keyValues.MoveNext();
         }
 
         _moved = deletion.Moved.GetEnumerator();
@@ -92,7 +92,7 @@ internal sealed class DeferredCursor : IDisposable
     public void Dispose()
     {
         _stored.Dispose();
-        _pairs?.Dispose();
+        _keyValues?.Dispose();
         _moved.Dispose();
     }
 
@@ -103,7 +103,7 @@ internal sealed class DeferredCursor : IDisposable
         {
             if (_deletion.Deletion.Keys is not null)
             {
-                (_storedModRevision, _storedLease) = PairCodec.ReadModRevisionAndLease(LatestEntry.PairOf(_stored.Value));
+                (_storedModRevision, _storedLease) = KeyValueCodec.ReadModRevisionAndLease(LatestEntry.KeyValueOf(_stored.Value));
                 if (IsOwn(_stored.Key, _storedModRevision, _storedLease))
                 {
                     _storedKey = ByteString.CopyFrom(_stored.Key);
@@ -123,12 +123,12 @@ internal sealed class DeferredCursor : IDisposable
     /// <summary>Advances to the current version of an attached key; false if it has none.</summary>
     private bool ReadNewest(ReadOnlySpan<byte> key)
     {
-        for (var steps = 0; _pairsLeft; steps++)
+        for (var steps = 0; _keyValuesLeft; steps++)
         {
-            var order = _pairs!.Key.SequenceCompareTo(key);
+            var order = _keyValues!.Key.SequenceCompareTo(key);
             if (order == 0)
             {
-                (_storedModRevision, _storedLease) = PairCodec.ReadModRevisionAndLease(LatestEntry.PairOf(_pairs.Value));
+                (_storedModRevision, _storedLease) = KeyValueCodec.ReadModRevisionAndLease(LatestEntry.KeyValueOf(_keyValues.Value));
                 return true;
             }
 
@@ -137,7 +137,7 @@ internal sealed class DeferredCursor : IDisposable
                 return false;
             }
 
-            _pairsLeft = steps < MaxSteps ? _pairs.MoveNext() : _pairs.Seek(key);
+            _keyValuesLeft = steps < MaxSteps ? _keyValues.MoveNext() : _keyValues.Seek(key);
         }
 
         return false;

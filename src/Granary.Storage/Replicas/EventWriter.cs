@@ -9,14 +9,14 @@ namespace Granary.Storage.Replicas;
 internal sealed class EventWriter(IStoreBatch batch)
 {
     // Versions of at least this size go to history, so that event scans do not have to read past them.
-    private const int LargePairBytes = 1 << 10;
+    private const int LargeKeyValueBytes = 1 << 10;
 
     private readonly ByteWriter _key = new();
     private readonly ByteWriter _value = new();
-    private readonly ByteWriter _trail = new();
+    private readonly ByteWriter _versionChain = new();
 
-    /// <summary>The <see cref="LatestEntry.Trail"/> for the version that the last event put.</summary>
-    public ReadOnlySpan<byte> Trail => _trail.Written;
+    /// <summary>The <see cref="LatestEntry.VersionChain"/> for the version that the last event put.</summary>
+    public ReadOnlySpan<byte> VersionChain => _versionChain.Written;
 
     /// <param name="revision">The revision of the change.</param>
     /// <param name="sub">Its sub-revision.</param>
@@ -27,19 +27,19 @@ internal sealed class EventWriter(IStoreBatch batch)
     public void Put(long revision, int sub, bool isDelete, ReadOnlySpan<byte> key, long previousModRevision, ReadOnlySpan<byte> previous)
     {
         long oldest = 0;
-        var pair = ReadOnlySpan<byte>.Empty;
-        _trail.Clear();
+        var keyValue = ReadOnlySpan<byte>.Empty;
+        _versionChain.Clear();
         if (!previous.IsEmpty)
         {
-            pair = Follow(revision, previous);
-            var isLarge = pair.Length >= LargePairBytes;
-            if (isDelete || isLarge || _trail.Written.Length > TrailCodec.MaxBytes)
+            keyValue = Follow(revision, previous);
+            var isLarge = keyValue.Length >= LargeKeyValueBytes;
+            if (isDelete || isLarge || _versionChain.Written.Length > VersionChainCodec.MaxBytes)
             {
-                oldest = PutHistory(key, revision, sub, isLarge ? pair : []);
-                _trail.Clear();
+                oldest = PutHistory(key, revision, sub, isLarge ? keyValue : []);
+                _versionChain.Clear();
             }
 
-            pair = isLarge ? [] : pair;
+            keyValue = isLarge ? [] : keyValue;
         }
 
         _key.Clear();
@@ -47,7 +47,7 @@ internal sealed class EventWriter(IStoreBatch batch)
         _key.Int32BigEndian(sub);
         _value.Clear();
         StoredEvent.Write(_value, isDelete, previousModRevision, oldest, key);
-        _value.Bytes(pair);
+        _value.Bytes(keyValue);
         batch.Put(Family.Events, _key.Written, _value.Written);
     }
 
@@ -61,26 +61,26 @@ internal sealed class EventWriter(IStoreBatch batch)
     public void DeleteAhead(ReadOnlySpan<byte> key, long end, ReadOnlySpan<byte> previous)
     {
         Follow(end, previous);
-        batch.Delete(Family.History, HistoryKey.Of(key, TrailCodec.Oldest(_trail.Written, end)));
+        batch.Delete(Family.History, HistoryKey.Of(key, VersionChainCodec.Oldest(_versionChain.Written, end)));
     }
 
     /// <summary>Builds the version chain that starts with a superseded version, and returns that version.</summary>
     private ReadOnlySpan<byte> Follow(long end, ReadOnlySpan<byte> previous)
     {
         var entry = LatestEntry.Read(previous);
-        _trail.Clear();
-        TrailCodec.Write(_trail, end, PairCodec.ReadPlace(entry.Pair), entry.Trail);
+        _versionChain.Clear();
+        VersionChainCodec.Write(_versionChain, end, KeyValueCodec.ReadPlace(entry.Pair), entry.VersionChain);
         return entry.Pair;
     }
 
     /// <summary>Stores the version chain in history, and returns the mod revision in its history key.</summary>
-    private long PutHistory(ReadOnlySpan<byte> key, long end, int sub, ReadOnlySpan<byte> pair)
+    private long PutHistory(ReadOnlySpan<byte> key, long end, int sub, ReadOnlySpan<byte> keyValue)
     {
-        var oldest = TrailCodec.Oldest(_trail.Written, end);
+        var oldest = VersionChainCodec.Oldest(_versionChain.Written, end);
         _key.Clear();
         HistoryKey.Write(_key, key, oldest);
         _value.Clear();
-        new HistoryEntry(end, sub, _trail.Written, pair).Write(_value);
+        new HistoryEntry(end, sub, _versionChain.Written, keyValue).Write(_value);
         batch.Put(Family.History, _key.Written, _value.Written);
         return oldest;
     }

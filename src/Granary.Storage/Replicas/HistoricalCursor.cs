@@ -7,19 +7,19 @@ namespace Granary.Storage.Replicas;
 /// <summary>
 /// Scans a past revision in key order, by merging the versions found through current entries with those found through history. No key is in both.
 /// </summary>
-internal sealed class HistoricalCursor(LatestCursor latest, SupersededCursor superseded) : IPairCursor
+internal sealed class HistoricalCursor(LatestCursor latest, SupersededCursor superseded) : IKeyValueCursor
 {
     // The state of each cursor; Paused means that it must advance.
     private CursorMove _latest = CursorMove.Paused;
     private CursorMove _superseded = CursorMove.Paused;
     private bool _onLatest;
-    private bool _onPair;
+    private bool _onKeyValue;
 
     public CursorMove MoveNext(ref int budget)
     {
-        if (_onPair)
+        if (_onKeyValue)
         {
-            _onPair = false;
+            _onKeyValue = false;
             (_onLatest ? ref _latest : ref _superseded) = CursorMove.Paused;
         }
 
@@ -40,8 +40,8 @@ internal sealed class HistoricalCursor(LatestCursor latest, SupersededCursor sup
 
         _onLatest = _latest == CursorMove.Pair
             && (_superseded == CursorMove.End || latest.Key.SequenceCompareTo(superseded.Key) < 0);
-        _onPair = _latest == CursorMove.Pair || _superseded == CursorMove.Pair;
-        return _onPair ? CursorMove.Pair : CursorMove.End;
+        _onKeyValue = _latest == CursorMove.Pair || _superseded == CursorMove.Pair;
+        return _onKeyValue ? CursorMove.Pair : CursorMove.End;
     }
 
     public ReadOnlySpan<byte> Key => _onLatest ? latest.Key : superseded.Key;

@@ -6,17 +6,17 @@ namespace Granary.Storage.Replicas;
 /// </summary>
 /// <param name="end">The revision at which the newest of them was superseded.</param>
 /// <param name="sub">The sub-revision of that event; 0 for a version that was moved early, until its event is written.</param>
-/// <param name="trail">The version chain, see <see cref="TrailCodec"/>.</param>
-/// <param name="pair">The newest version in the encoding of <see cref="PairCodec"/>, or empty.</param>
-internal readonly ref struct HistoryEntry(long end, int sub, ReadOnlySpan<byte> trail, ReadOnlySpan<byte> pair)
+/// <param name="versionChain">The version chain, see <see cref="VersionChainCodec"/>.</param>
+/// <param name="keyValue">The newest version in the encoding of <see cref="KeyValueCodec"/>, or empty.</param>
+internal readonly ref struct HistoryEntry(long end, int sub, ReadOnlySpan<byte> versionChain, ReadOnlySpan<byte> keyValue)
 {
     public long End { get; } = end;
 
     public int Sub { get; } = sub;
 
-    public ReadOnlySpan<byte> Trail { get; } = trail;
+    public ReadOnlySpan<byte> VersionChain { get; } = versionChain;
 
-    public ReadOnlySpan<byte> Pair { get; } = pair;
+    public ReadOnlySpan<byte> Pair { get; } = keyValue;
 
     public static HistoryEntry Read(ReadOnlySpan<byte> stored)
     {
@@ -31,16 +31,16 @@ internal readonly ref struct HistoryEntry(long end, int sub, ReadOnlySpan<byte> 
     {
         target.Varint(End);
         target.Varint(Sub);
-        LatestEntry.WriteTrail(target, Trail);
+        LatestEntry.WriteVersionChain(target, VersionChain);
         target.Bytes(Pair);
     }
 
     /// <summary>Reconstructs the <see cref="LatestEntry"/> of the newest version.</summary>
     public void WriteLatest(ByteWriter target)
     {
-        var reader = new ByteReader(Trail);
-        TrailCodec.Next(ref reader, (End, Sub));
-        LatestEntry.WriteTrail(target, reader.Rest);
+        var reader = new ByteReader(VersionChain);
+        VersionChainCodec.Next(ref reader, (End, Sub));
+        LatestEntry.WriteVersionChain(target, reader.Rest);
         target.Bytes(Pair);
     }
 }

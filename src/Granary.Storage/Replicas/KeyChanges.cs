@@ -27,7 +27,7 @@ internal sealed class KeyChanges(long revision)
     {
         if (_next - _first == _ring.Length)
         {
-            MakeRoom();
+            MakeSpace();
         }
 
         _ring[_next++ % _ring.Length] = (revision, key, difference);
@@ -70,7 +70,7 @@ internal sealed class KeyChanges(long revision)
         oldest = default;
     }
 
-    private void MakeRoom()
+    private void MakeSpace()
     {
         if (_ring.Length == MaxChanges)
         {

@@ -29,17 +29,17 @@ internal readonly ref struct KeyValueWire
 
     public long Lease { get; init; }
 
-    public static KeyValueWire Of(Protos.KeyValue pair) => new()
+    public static KeyValueWire Of(Protos.KeyValue keyValue) => new()
     {
-        Key = pair.Key.Span,
-        CreateRevision = pair.CreateRevision,
-        ModRevision = pair.ModRevision,
-        Version = pair.Version,
-        Value = pair.Value.Span,
-        Lease = pair.Lease,
+        Key = keyValue.Key.Span,
+        CreateRevision = keyValue.CreateRevision,
+        ModRevision = keyValue.ModRevision,
+        Version = keyValue.Version,
+        Value = keyValue.Value.Span,
+        Lease = keyValue.Lease,
     };
 
-    /// <summary>Decodes a key-value from the encoding of <see cref="PairCodec"/>.</summary>
+    /// <summary>Decodes a key-value from the encoding of <see cref="KeyValueCodec"/>.</summary>
     public static KeyValueWire FromStored(ReadOnlySpan<byte> key, ReadOnlySpan<byte> stored, bool withValue = true) =>
         FromStored(key, stored, out _, withValue);
 

@@ -12,13 +12,13 @@ namespace Granary.Storage.Replicas;
 /// <param name="keys">The keys.</param>
 /// <param name="revision">The revision; long.MaxValue for the current revision of the snapshot.</param>
 /// <param name="deferred">The unfinished bulk deletions.</param>
-internal sealed class LatestCursor(IStoreSnapshot snapshot, KeyRange keys, long revision, IReadOnlyList<DeferredDeletion> deferred) : IPairCursor
+internal sealed class LatestCursor(IStoreSnapshot snapshot, KeyRange keys, long revision, IReadOnlyList<DeferredDeletion> deferred) : IKeyValueCursor
 {
     private readonly IStoreCursor _cursor = snapshot.Scan(Family.Latest, keys.Start.Span, keys.ExclusiveEnd()?.ToByteArray());
 
     // The version at the cursor, if it has been superseded. Its stored bytes are loaded on first use.
-    private readonly ByteWriter? _pair = revision == long.MaxValue ? null : new();
-    private PastPair? _past;
+    private readonly ByteWriter? _keyValue = revision == long.MaxValue ? null : new();
+    private PastVersion? _past;
 
     public ReadOnlySpan<byte> Key => _cursor.Key;
 
@@ -41,44 +41,44 @@ internal sealed class LatestCursor(IStoreSnapshot snapshot, KeyRange keys, long 
         return CursorMove.Paused;
     }
 
-    public long Lease => PairCodec.ReadModRevisionAndLease(StoredPair).Lease;
+    public long Lease => KeyValueCodec.ReadModRevisionAndLease(StoredKeyValue).Lease;
 
-    public KeyValue Read(bool withValue) => PairCodec.Read(StoredPair, ByteString.CopyFrom(_cursor.Key), withValue);
+    public KeyValue Read(bool withValue) => KeyValueCodec.Read(StoredKeyValue, ByteString.CopyFrom(_cursor.Key), withValue);
 
-    public int WriteTo(IBufferWriter<byte> target, bool withValue) => KeyValueWire.FromStored(_cursor.Key, StoredPair, withValue).WriteTo(target);
+    public int WriteTo(IBufferWriter<byte> target, bool withValue) => KeyValueWire.FromStored(_cursor.Key, StoredKeyValue, withValue).WriteTo(target);
 
     public void Dispose() => _cursor.Dispose();
 
-    private ReadOnlySpan<byte> StoredPair
+    private ReadOnlySpan<byte> StoredKeyValue
     {
         get
         {
             if (_past is not { } past)
             {
-                return LatestEntry.PairOf(_cursor.Value);
+                return LatestEntry.KeyValueOf(_cursor.Value);
             }
 
-            if (_pair!.Written.IsEmpty)
+            if (_keyValue!.Written.IsEmpty)
             {
-                PastPairs.Copy(snapshot, past, inHistory: [], _pair);
+                PastVersions.Copy(snapshot, past, inHistory: [], _keyValue);
             }
 
-            return _pair.Written;
+            return _keyValue.Written;
         }
     }
 
     private bool IsThere()
     {
         var latest = LatestEntry.Read(_cursor.Value);
-        var (modRevision, lease) = PairCodec.ReadModRevisionAndLease(latest.Pair);
+        var (modRevision, lease) = KeyValueCodec.ReadModRevisionAndLease(latest.Pair);
         if (modRevision <= revision)
         {
             _past = null;
             return !DeferredDeletion.Hide(deferred, _cursor.Key, modRevision, lease, revision);
         }
 
-        _pair!.Clear();
-        _past = TrailCodec.Find(latest.Trail, PairCodec.ReadPlace(latest.Pair), revision);
+        _keyValue!.Clear();
+        _past = VersionChainCodec.Find(latest.VersionChain, KeyValueCodec.ReadPlace(latest.Pair), revision);
         return _past is not null;
     }
 }

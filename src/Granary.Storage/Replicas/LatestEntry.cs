@@ -1,13 +1,13 @@
 namespace Granary.Storage.Replicas;
 
 /// <summary>The stored entry of an existing key: its current version, and the part of its version chain that is not in history.</summary>
-/// <param name="trail">A <see cref="TrailCodec"/> chain that starts with the previous version; empty if there is none.</param>
-/// <param name="pair">The current version in the encoding of <see cref="PairCodec"/>.</param>
-internal readonly ref struct LatestEntry(ReadOnlySpan<byte> trail, ReadOnlySpan<byte> pair)
+/// <param name="versionChain">A <see cref="VersionChainCodec"/> chain that starts with the previous version; empty if there is none.</param>
+/// <param name="keyValue">The current version in the encoding of <see cref="KeyValueCodec"/>.</param>
+internal readonly ref struct LatestEntry(ReadOnlySpan<byte> versionChain, ReadOnlySpan<byte> keyValue)
 {
-    public ReadOnlySpan<byte> Trail { get; } = trail;
+    public ReadOnlySpan<byte> VersionChain { get; } = versionChain;
 
-    public ReadOnlySpan<byte> Pair { get; } = pair;
+    public ReadOnlySpan<byte> Pair { get; } = keyValue;
 
     public static LatestEntry Read(ReadOnlySpan<byte> stored)
     {
@@ -16,12 +16,12 @@ internal readonly ref struct LatestEntry(ReadOnlySpan<byte> trail, ReadOnlySpan<
     }
 
     /// <summary>Reads only the current version.</summary>
-    public static ReadOnlySpan<byte> PairOf(ReadOnlySpan<byte> stored) => Read(stored).Pair;
+    public static ReadOnlySpan<byte> KeyValueOf(ReadOnlySpan<byte> stored) => Read(stored).Pair;
 
     /// <summary>Writes the length-prefixed version chain, which precedes the version.</summary>
-    public static void WriteTrail(ByteWriter target, ReadOnlySpan<byte> trail)
+    public static void WriteVersionChain(ByteWriter target, ReadOnlySpan<byte> versionChain)
     {
-        target.Byte((byte)trail.Length);
-        target.Bytes(trail);
+        target.Byte((byte)versionChain.Length);
+        target.Bytes(versionChain);
     }
 }

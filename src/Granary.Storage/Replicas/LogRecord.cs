@@ -93,16 +93,16 @@ public sealed record CommitsRecord(
                     continue;
                 }
 
-                var pair = effect.Pair;
+                var keyValue = effect.Pair;
                 target.Byte(effect.IsDelete ? Delete : Put);
-                target.LengthAndBytes(pair.Key.Span);
+                target.LengthAndBytes(keyValue.Key.Span);
                 target.Varint(effect.PreviousModRevision);
                 if (!effect.IsDelete)
                 {
-                    target.Varint(pair.CreateRevision);
-                    target.Varint(pair.Version);
-                    target.Varint(pair.Lease);
-                    target.LengthAndBytes(pair.Value.Span);
+                    target.Varint(keyValue.CreateRevision);
+                    target.Varint(keyValue.Version);
+                    target.Varint(keyValue.Lease);
+                    target.LengthAndBytes(keyValue.Value.Span);
                 }
             }
         }
@@ -153,17 +153,17 @@ public sealed record CommitsRecord(
         }
 
         var isDelete = kind == Delete;
-        var pair = new KeyValue { Key = ByteString.CopyFrom(reader.LengthAndBytes()), ModRevision = revision };
+        var keyValue = new KeyValue { Key = ByteString.CopyFrom(reader.LengthAndBytes()), ModRevision = revision };
         var previous = reader.Varint();
         if (!isDelete)
         {
-            pair.CreateRevision = reader.Varint();
-            pair.Version = reader.Varint();
-            pair.Lease = reader.Varint();
-            pair.Value = ByteString.CopyFrom(reader.LengthAndBytes());
+            keyValue.CreateRevision = reader.Varint();
+            keyValue.Version = reader.Varint();
+            keyValue.Lease = reader.Varint();
+            keyValue.Value = ByteString.CopyFrom(reader.LengthAndBytes());
         }
 
-        return new Effect(isDelete, pair, previous, null);
+        return new Effect(isDelete, keyValue, previous, null);
     }
 }
 

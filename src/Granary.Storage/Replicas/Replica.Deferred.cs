@@ -30,25 +30,25 @@ public sealed partial class Replica
     /// <summary>
     /// Returns whether there is disk space for a bulk deletion's history, which is as large as its key-values. If the callback is null, space is assumed.
     /// </summary>
-    public Func<bool>? HasRoomForHistory { get; set; }
+    public Func<bool>? HasSpaceForHistory { get; set; }
 
     /// <summary>Whether there is an unfinished bulk deletion.</summary>
     public bool HasDeferred => _state.Deferred.Count > 0;
 
     /// <summary>Whether there is an unfinished bulk deletion and disk space for its history, so that <see cref="ApplyDeferred"/> can continue it.</summary>
-    public bool CanApplyDeferred => HasDeferred && (!LeavesHistory(_state.Deferred[0]) || HasRoomForHistory?.Invoke() != false);
+    public bool CanApplyDeferred => HasDeferred && (!LeavesHistory(_state.Deferred[0]) || HasSpaceForHistory?.Invoke() != false);
 
     /// <summary>How many times to call <see cref="ApplyDeferred"/> between two groups of commits, so that commits cannot outpace it indefinitely.</summary>
     public int DeferredSteps => _state.Deferred.Any(static deletion => deletion.Moved.Count > MaxMoved) ? StepsToCatchUp : 1;
 
     /// <summary>Whether a bulk deletion is waiting for disk space. It cannot finish until space is available or its history is compacted.</summary>
-    public bool IsDeferredHeldUp => State.Deferred.Count > 0 && HasRoomForHistory?.Invoke() == false;
+    public bool IsDeferredHeldUp => State.Deferred.Count > 0 && HasSpaceForHistory?.Invoke() == false;
 
     // The callers that wait for a state with no unfinished bulk deletion.
     private readonly List<TaskCompletionSource<ReplicaView>> _settling = [];
 
     // Completes when another bulk deletion may be evaluated.
-    private TaskCompletionSource? _room;
+    private TaskCompletionSource? _space;
 
     // The reason why bulk deletions have stopped progressing, if they have.
     private Exception? _stopped;
@@ -84,9 +84,9 @@ public sealed partial class Replica
             lock (_publishing)
             {
                 _settling.Remove(waiter);
-                if (HasRoom)
+                if (HasSpace)
                 {
-                    ShowRoom();
+                    ShowSpace();
                 }
             }
 
@@ -98,16 +98,16 @@ public sealed partial class Replica
     /// Waits until another bulk deletion can be applied without finishing earlier ones first. A deletion that skips this wait is still applied, but everything
     /// that is committed with it then waits for the earlier ones.
     /// </summary>
-    public Task WaitForRoom()
+    public Task WaitForSpace()
     {
         lock (_publishing)
         {
-            if (HasRoom || _stopped is not null)
+            if (HasSpace || _stopped is not null)
             {
                 return Task.CompletedTask;
             }
 
-            return (_room ??= new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously)).Task;
+            return (_space ??= new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously)).Task;
         }
     }
 
@@ -123,7 +123,7 @@ public sealed partial class Replica
             }
 
             _settling.Clear();
-            ShowRoom();
+            ShowSpace();
         }
     }
 
@@ -184,19 +184,19 @@ public sealed partial class Replica
     /// </summary>
     private void FinishDeferred()
     {
-        int room;
+        int space;
         lock (_publishing)
         {
-            room = Room;
+            space = Room;
         }
 
-        if (_state.Deferred.Count < room)
+        if (_state.Deferred.Count < space)
         {
             return;
         }
 
         Publish();
-        while (_state.Deferred.Count >= room && CanApplyDeferred)
+        while (_state.Deferred.Count >= space && CanApplyDeferred)
         {
             ApplyDeferred();
             Publish();
@@ -213,24 +213,24 @@ public sealed partial class Replica
         // The revision cannot distinguish this commit's puts before the deletion from those after it, so move the earlier ones now.
         foreach (var (key, put) in _pending.ToArray())
         {
-            if (put.Pair is { } pair && pair.ModRevision == revision && bulk.Covers(key, pair.Lease))
+            if (put.Pair is { } keyValue && keyValue.ModRevision == revision && bulk.Covers(key, keyValue.Lease))
             {
-                MoveAhead(_state.Deferred.Count - 1, pair);
+                MoveAhead(_state.Deferred.Count - 1, keyValue);
             }
         }
     }
 
     /// <summary>Moves a version that a bulk deletion covers to history before its turn. Its delete event is written later.</summary>
-    private void MoveAhead(int at, KeyValue pair)
+    private void MoveAhead(int at, KeyValue keyValue)
     {
         var deletion = _state.Deferred[at];
-        TakeNewest(pair.Key);
-        _events.PutAhead(pair.Key.Span, deletion.Revision, _superseded.Written);
-        TakeOut(pair.Key, pair.Lease);
-        _pending[pair.Key] = default;
-        deletion.StoreMoved(_batch, _value, pair.Key, pair.ModRevision);
+        TakeNewest(keyValue.Key);
+        _events.PutAhead(keyValue.Key.Span, deletion.Revision, _superseded.Written);
+        TakeOut(keyValue.Key, keyValue.Lease);
+        _pending[keyValue.Key] = default;
+        deletion.StoreMoved(_batch, _value, keyValue.Key, keyValue.ModRevision);
         var deferred = _state.Deferred.ToArray();
-        deferred[at] = deletion with { Moved = deletion.Moved.Add(pair.Key, pair.ModRevision) };
+        deferred[at] = deletion with { Moved = deletion.Moved.Add(keyValue.Key, keyValue.ModRevision) };
         _state = _state with { Deferred = deferred };
     }
 
@@ -255,7 +255,7 @@ public sealed partial class Replica
         else
         {
             view.CopyNewest(deleted.Key, _superseded);
-            TakeOut(deleted.Key, PairCodec.ReadModRevisionAndLease(LatestEntry.PairOf(_superseded.Written)).Lease);
+            TakeOut(deleted.Key, KeyValueCodec.ReadModRevisionAndLease(LatestEntry.KeyValueOf(_superseded.Written)).Lease);
         }
 
         _events.Put(revision, sub, isDelete: true, deleted.Key.Span, deleted.ModRevision, leavesHistory ? _superseded.Written : []);
@@ -273,12 +273,12 @@ public sealed partial class Replica
     // starve that caller.
     private int Room => _settling.Count > 0 ? 1 : MaxDeferred;
 
-    private bool HasRoom => State.Deferred.Count < Room;
+    private bool HasSpace => State.Deferred.Count < Room;
 
-    private void ShowRoom()
+    private void ShowSpace()
     {
-        _room?.TrySetResult();
-        _room = null;
+        _space?.TrySetResult();
+        _space = null;
     }
 
     private void ShowSettled()

@@ -28,7 +28,7 @@ public sealed partial class Replica : IDisposable
     private readonly Dictionary<ByteString, Put> _pending = new(KeyComparer.Instance);
 
     // The version chains of those keys.
-    private readonly ByteWriter _trails = new();
+    private readonly ByteWriter _versionChains = new();
 
     // The commits of this batch of records, for the feed.
     private readonly List<AppliedCommit> _applied = [];
@@ -167,7 +167,7 @@ public sealed partial class Replica : IDisposable
         _rangesChanged = false;
         _membersChanged = false;
         _pending.Clear();
-        _trails.Clear();
+        _versionChains.Clear();
         _counts.Add(_applied);
         while (!TryShow(out var full))
         {
@@ -275,9 +275,9 @@ public sealed partial class Replica : IDisposable
                 ShowSettled();
             }
 
-            if (HasRoom)
+            if (HasSpace)
             {
-                ShowRoom();
+                ShowSpace();
             }
         }
 
@@ -397,13 +397,13 @@ public sealed partial class Replica : IDisposable
         }
         else
         {
-            var trail = _events.Trail;
+            var versionChain = _events.VersionChain;
             _value.Clear();
-            LatestEntry.WriteTrail(_value, trail);
-            PairCodec.Write(_value, effect.Pair, sub);
+            LatestEntry.WriteVersionChain(_value, versionChain);
+            KeyValueCodec.Write(_value, effect.Pair, sub);
             _batch.Put(Family.Latest, key.Span, _value.Written);
-            _pending[key] = new Put(effect.Pair, sub, _trails.Written.Length, trail.Length);
-            _trails.Bytes(trail);
+            _pending[key] = new Put(effect.Pair, sub, _versionChains.Written.Length, versionChain.Length);
+            _versionChains.Bytes(versionChain);
             _puts++;
             _putBytes += key.Length + effect.Pair.Value.Length;
         }
@@ -438,10 +438,10 @@ public sealed partial class Replica : IDisposable
     {
         var key = effect.Pair.Key;
         TakeNewest(key);
-        var stored = _superseded.Written.IsEmpty ? [] : LatestEntry.PairOf(_superseded.Written);
-        var modRevision = stored.IsEmpty ? 0 : PairCodec.ReadModRevision(stored);
+        var stored = _superseded.Written.IsEmpty ? [] : LatestEntry.KeyValueOf(_superseded.Written);
+        var modRevision = stored.IsEmpty ? 0 : KeyValueCodec.ReadModRevision(stored);
         return modRevision == effect.PreviousModRevision
-            ? effect.Previous ?? PairCodec.Read(stored, key)
+            ? effect.Previous ?? KeyValueCodec.Read(stored, key)
             : throw new InvalidOperationException(
                 $"Revision {revision} supersedes a version from revision {effect.PreviousModRevision}, but the replica holds {modRevision}.");
     }
@@ -457,8 +457,8 @@ public sealed partial class Replica : IDisposable
         }
         else if (pending.Pair is not null)
         {
-            LatestEntry.WriteTrail(_superseded, _trails.Written.Slice(pending.TrailStart, pending.TrailLength));
-            PairCodec.Write(_superseded, pending.Pair, pending.Sub);
+            LatestEntry.WriteVersionChain(_superseded, _versionChains.Written.Slice(pending.VersionChainStart, pending.VersionChainLength));
+            KeyValueCodec.Write(_superseded, pending.Pair, pending.Sub);
         }
     }
 
@@ -476,7 +476,7 @@ public sealed partial class Replica : IDisposable
 
     /// <param name="Pair">The key's current version; null if it was deleted.</param>
     /// <param name="Sub">The sub-revision at which it was put.</param>
-    /// <param name="TrailStart">The offset of its version chain in this batch's chain buffer.</param>
-    /// <param name="TrailLength">The length of the version chain in bytes.</param>
-    private readonly record struct Put(KeyValue? Pair, int Sub, int TrailStart, int TrailLength);
+    /// <param name="VersionChainStart">The offset of its version chain in this batch's chain buffer.</param>
+    /// <param name="VersionChainLength">The length of the version chain in bytes.</param>
+    private readonly record struct Put(KeyValue? Pair, int Sub, int VersionChainStart, int VersionChainLength);
 }

@@ -24,10 +24,10 @@ public sealed class ReplicaCheck
     private long _entries;
 
     // What the events from the compacted revision on must account for.
-    private long _pairsWithEvents;
+    private long _keyValuesWithEvents;
     private long _endsWithEvents;
     private long _entriesWithEvents;
-    private long _attachedPairs;
+    private long _attachedKeyValues;
 
     private ReplicaCheck(IStoreSnapshot snapshot, Action<long>? progress, CancellationToken cancellationToken)
     {
@@ -78,22 +78,22 @@ public sealed class ReplicaCheck
         {
             Keys++;
             var latest = LatestEntry.Read(cursor.Value);
-            var pair = PairCodec.Read(latest.Pair, ByteString.Empty, withValue: false);
-            if (pair.ModRevision > State.Revision || pair.CreateRevision <= 0 || pair.CreateRevision > pair.ModRevision || pair.Version <= 0)
+            var keyValue = KeyValueCodec.Read(latest.Pair, ByteString.Empty, withValue: false);
+            if (keyValue.ModRevision > State.Revision || keyValue.CreateRevision <= 0 || keyValue.CreateRevision > keyValue.ModRevision || keyValue.Version <= 0)
             {
-                Find(Family.Latest, cursor.Key, $"created at {pair.CreateRevision}, changed at {pair.ModRevision}, version {pair.Version}, in a store of revision {State.Revision}");
+                Find(Family.Latest, cursor.Key, $"created at {keyValue.CreateRevision}, changed at {keyValue.ModRevision}, version {keyValue.Version}, in a store of revision {State.Revision}");
             }
 
-            _pairsWithEvents += pair.ModRevision > State.CompactedRevision ? 1 : 0;
-            CountPast(latest.Trail, PairCodec.ReadPlace(latest.Pair));
-            if (pair.Lease != 0 && !IsLeaving(cursor.Key, pair))
+            _keyValuesWithEvents += keyValue.ModRevision > State.CompactedRevision ? 1 : 0;
+            CountPast(latest.VersionChain, KeyValueCodec.ReadPlace(latest.Pair));
+            if (keyValue.Lease != 0 && !IsLeaving(cursor.Key, keyValue))
             {
-                _attachedPairs++;
+                _attachedKeyValues++;
                 _key.Clear();
-                LeaseKey.Write(_key, pair.Lease, cursor.Key);
+                LeaseKey.Write(_key, keyValue.Lease, cursor.Key);
                 if (!Has(Family.LeaseKeys, _key.Written))
                 {
-                    Find(Family.Latest, cursor.Key, $"references lease {pair.Lease:x16}, to which it is not attached");
+                    Find(Family.Latest, cursor.Key, $"references lease {keyValue.Lease:x16}, to which it is not attached");
                 }
             }
         });
@@ -112,7 +112,7 @@ public sealed class ReplicaCheck
             }
 
             _entriesWithEvents++;
-            var (oldest, newest) = CountPast(entry.Trail, (entry.End, entry.Sub));
+            var (oldest, newest) = CountPast(entry.VersionChain, (entry.End, entry.Sub));
             var modRevision = HistoryKey.ModRevision(cursor.Key);
             if (entry.End < newest || entry.End > State.Revision)
             {
@@ -122,7 +122,7 @@ public sealed class ReplicaCheck
             {
                 Find(Family.History, HistoryKey.Key(cursor.Key), $"the version chain stored for revision {modRevision} starts at {oldest}");
             }
-            else if (!entry.Pair.IsEmpty && PairCodec.ReadModRevision(entry.Pair) is var stored && stored != newest)
+            else if (!entry.Pair.IsEmpty && KeyValueCodec.ReadModRevision(entry.Pair) is var stored && stored != newest)
             {
                 Find(Family.History, HistoryKey.Key(cursor.Key), $"the version stored for revision {newest} has mod revision {stored}");
             }
@@ -130,20 +130,20 @@ public sealed class ReplicaCheck
     }
 
     /// <summary>Counts the versions of a chain that events must account for, and returns the mod revisions of the oldest and the newest.</summary>
-    private (long Oldest, long Newest) CountPast(ReadOnlySpan<byte> trail, (long Revision, int Sub) end)
+    private (long Oldest, long Newest) CountPast(ReadOnlySpan<byte> versionChain, (long Revision, int Sub) end)
     {
         long newest = 0;
-        var reader = new ByteReader(trail);
+        var reader = new ByteReader(versionChain);
         while (!reader.IsAtEnd)
         {
-            var past = TrailCodec.Next(ref reader, end);
+            var past = VersionChainCodec.Next(ref reader, end);
             end = (past.ModRevision, past.Sub);
             newest = newest == 0 ? past.ModRevision : newest;
             if (past.End > State.CompactedRevision)
             {
                 Superseded++;
                 _endsWithEvents++;
-                _pairsWithEvents += past.ModRevision > State.CompactedRevision ? 1 : 0;
+                _keyValuesWithEvents += past.ModRevision > State.CompactedRevision ? 1 : 0;
             }
         }
 
@@ -189,7 +189,7 @@ public sealed class ReplicaCheck
                         Find(Family.Events, change.ChangedKey.Span, $"was put at sub-revision {change.Sub} of revision {change.Revision}, but its current version has sub-revision {latest.Sub}");
                     }
                 }
-                else if (PastPairs.Find(_snapshot, change.ChangedKey, change.Revision)?.ModRevision != change.Revision)
+                else if (PastVersions.Find(_snapshot, change.ChangedKey, change.Revision)?.ModRevision != change.Revision)
                 {
                     Find(Family.Events, change.ChangedKey.Span, $"was put at revision {change.Revision}, but that version is missing");
                 }
@@ -209,7 +209,7 @@ public sealed class ReplicaCheck
                 }
             }
         });
-        Count(puts, _pairsWithEvents, "puts in the events", "versions after the compacted revision");
+        Count(puts, _keyValuesWithEvents, "puts in the events", "versions after the compacted revision");
         Count(ends, _endsWithEvents, "versions superseded by events", "stored superseded versions");
         Count(entries, _entriesWithEvents, "events that reference a history entry", "history entries");
     }
@@ -229,7 +229,7 @@ public sealed class ReplicaCheck
         {
             var lease = LeaseKey.Id(cursor.Key);
             var key = ByteString.CopyFrom(cursor.Key[LeaseKey.Length..]);
-            var held = _snapshot.Read(Family.Latest, key.Span, key, static (stored, key) => PairCodec.Read(LatestEntry.PairOf(stored), key, withValue: false));
+            var held = _snapshot.Read(Family.Latest, key.Span, key, static (stored, key) => KeyValueCodec.Read(LatestEntry.KeyValueOf(stored), key, withValue: false));
             if (held is not null && IsLeaving(key.Span, held))
             {
                 return;
@@ -245,7 +245,7 @@ public sealed class ReplicaCheck
                 Find(Family.LeaseKeys, key.Span, $"is attached to lease {lease:x16}, which does not exist");
             }
         });
-        Count(attached, _attachedPairs, "keys attached to leases", "keys that reference a lease");
+        Count(attached, _attachedKeyValues, "keys attached to leases", "keys that reference a lease");
     }
 
     private void CheckAuth()
@@ -297,8 +297,8 @@ public sealed class ReplicaCheck
     }
 
     /// <summary>Whether a bulk deletion has deleted a version, but has not removed it from the store yet.</summary>
-    private bool IsLeaving(ReadOnlySpan<byte> key, KeyValue pair) =>
-        DeferredDeletion.Find(State.Deferred, key, pair.ModRevision, pair.Lease) >= 0;
+    private bool IsLeaving(ReadOnlySpan<byte> key, KeyValue keyValue) =>
+        DeferredDeletion.Find(State.Deferred, key, keyValue.ModRevision, keyValue.Lease) >= 0;
 
     private bool Has(Family family, ReadOnlySpan<byte> key) => _snapshot.Read(family, key, 0, static (_, _) => string.Empty) is not null;
 
@@ -310,15 +310,15 @@ public sealed class ReplicaCheck
     }
 
     private (long ModRevision, int Sub)? Latest(ByteString key) =>
-        ((long, int)?)_snapshot.Read(Family.Latest, key.Span, 0, static (stored, _) => (object)PairCodec.ReadPlace(LatestEntry.PairOf(stored)));
+        ((long, int)?)_snapshot.Read(Family.Latest, key.Span, 0, static (stored, _) => (object)KeyValueCodec.ReadPlace(LatestEntry.KeyValueOf(stored)));
 
     /// <summary>Whether the version that an event superseded exists, and its version chain refers to this event.</summary>
     private bool HasPrevious(StoredEvent change, ReadOnlySpan<byte> previous) =>
-        PastPairs.Find(_snapshot, change.ChangedKey, change.PreviousModRevision) is { } past
+        PastVersions.Find(_snapshot, change.ChangedKey, change.PreviousModRevision) is { } past
         && (past.ModRevision, past.End, past.EndSub) == (change.PreviousModRevision, change.Revision, change.Sub)
         && (previous.IsEmpty
-            ? PastPairs.ReadPutAt(_snapshot, change.ChangedKey, change.PreviousModRevision) is not null
-            : PairCodec.ReadPlace(previous) == (past.ModRevision, past.Sub));
+            ? PastVersions.ReadPutAt(_snapshot, change.ChangedKey, change.PreviousModRevision) is not null
+            : KeyValueCodec.ReadPlace(previous) == (past.ModRevision, past.Sub));
 
     // Every reference was resolved, so equal counts prove that no stored item lacks a reference.
     private void Count(long named, long there, string whatNames, string whatIsThere)

@@ -13,7 +13,7 @@ namespace Granary.Storage.Replicas;
 /// </summary>
 public sealed class ReplicaView : IKeyspaceView, IDisposable
 {
-    private const int EntriesPerLook = 1024;
+    private const int EntriesPerCheck = 1024;
 
     private const int MaxChangesOfTxn = 1 << 16;
 
@@ -101,7 +101,7 @@ public sealed class ReplicaView : IKeyspaceView, IDisposable
         using var cursor = _snapshot.Scan(Family.LeaseKeys, LeaseKey.Of(lease), LeaseKey.Behind(lease));
         for (var looked = 1; cursor.MoveOn(cancellationToken); looked++)
         {
-            if (looked % EntriesPerLook == 0)
+            if (looked % EntriesPerCheck == 0)
             {
                 cancellationToken.ThrowIfCancellationRequested();
             }
@@ -120,7 +120,7 @@ public sealed class ReplicaView : IKeyspaceView, IDisposable
         using var cursor = _snapshot.Scan(Family.LeaseKeys, start.Written, LeaseKey.Behind(lease));
         for (var looked = 0; cursor.MoveNext(); looked++)
         {
-            if (looked >= EntriesPerLook || IsAttached(cursor.Key))
+            if (looked >= EntriesPerCheck || IsAttached(cursor.Key))
             {
                 return ByteString.CopyFrom(cursor.Key[LeaseKey.Length..]);
             }
@@ -161,10 +161,10 @@ public sealed class ReplicaView : IKeyspaceView, IDisposable
         return latest is not null && latest.ModRevision <= revision
             && !DeferredDeletion.Hide(State.Deferred, key.Span, latest.ModRevision, latest.Lease, revision) ? latest
             : revision >= Revision ? null
-            : PastPairs.ReadAt(_snapshot, key, revision);
+            : PastVersions.ReadAt(_snapshot, key, revision);
     }
 
-    public IPairCursor Scan(KeyRange keys, long revision)
+    public IKeyValueCursor Scan(KeyRange keys, long revision)
     {
         // At the current revision every current version qualifies, so its mod revision need not be checked.
         var isCurrent = revision >= Revision;
@@ -245,9 +245,9 @@ public sealed class ReplicaView : IKeyspaceView, IDisposable
     public Event ReadEvent(in StoredEvent change, bool withPrevious, long? readable = null)
     {
         var key = change.ChangedKey;
-        var pair = change.IsDelete ? new KeyValue { Key = key, ModRevision = change.Revision } : FindExactly(key, change.Revision);
-        var message = new Event { Type = change.IsDelete ? Event.Types.EventType.Delete : Event.Types.EventType.Put, Kv = pair };
-        var isCreate = !change.IsDelete && pair.CreateRevision == change.Revision;
+        var keyValue = change.IsDelete ? new KeyValue { Key = key, ModRevision = change.Revision } : FindExactly(key, change.Revision);
+        var message = new Event { Type = change.IsDelete ? Event.Types.EventType.Delete : Event.Types.EventType.Put, Kv = keyValue };
+        var isCreate = !change.IsDelete && keyValue.CreateRevision == change.Revision;
         if (withPrevious && change.PreviousModRevision != 0 && !isCreate && change.Revision - 1 >= (readable ?? CompactedRevision))
         {
             message.PrevKv = change.PreviousModRevision == change.Revision
@@ -266,7 +266,7 @@ public sealed class ReplicaView : IKeyspaceView, IDisposable
 
     /// <summary>The newest stored version of a key, including one that a bulk deletion has not removed yet.</summary>
     internal KeyValue? FindNewest(ByteString key) =>
-        _snapshot.Read(Family.Latest, key.Span, key, static (stored, key) => PairCodec.Read(LatestEntry.PairOf(stored), key));
+        _snapshot.Read(Family.Latest, key.Span, key, static (stored, key) => KeyValueCodec.Read(LatestEntry.KeyValueOf(stored), key));
 
     /// <summary>Copies the entry of a key's newest stored version to <paramref name="target"/>.</summary>
     internal void CopyNewest(ByteString key, ByteWriter target) => _snapshot.Read(Family.Latest, key.Span, target, static (stored, target) =>
@@ -278,7 +278,7 @@ public sealed class ReplicaView : IKeyspaceView, IDisposable
     /// <summary>Writes to <paramref name="target"/> the original entry of a version that was moved to history before its event.</summary>
     internal void CopyMoved(ByteString key, long modRevision, ByteWriter target)
     {
-        using var history = PastPairs.Entry(_snapshot, key, modRevision);
+        using var history = PastVersions.Entry(_snapshot, key, modRevision);
         if (history.MoveNext())
         {
             HistoryEntry.Read(history.Value).WriteLatest(target);
@@ -331,23 +331,23 @@ public sealed class ReplicaView : IKeyspaceView, IDisposable
         }
 
         var key = leaseKey[LeaseKey.Length..];
-        var newest = _snapshot.Read(Family.Latest, key, 0, static (stored, _) => PairCodec.Read(LatestEntry.PairOf(stored), ByteString.Empty, withValue: false));
+        var newest = _snapshot.Read(Family.Latest, key, 0, static (stored, _) => KeyValueCodec.Read(LatestEntry.KeyValueOf(stored), ByteString.Empty, withValue: false));
         return newest is not null && DeferredDeletion.Find(State.Deferred, key, newest.ModRevision, newest.Lease) < 0;
     }
 
     /// <summary>Whether a version survives the compaction.</summary>
     private bool IsReadable(ByteString key, long modRevision) =>
-        FindNewest(key)?.ModRevision == modRevision || (PastPairs.Find(_snapshot, key, modRevision) is { } past && past.ModRevision == modRevision && past.End > CompactedRevision);
+        FindNewest(key)?.ModRevision == modRevision || (PastVersions.Find(_snapshot, key, modRevision) is { } past && past.ModRevision == modRevision && past.End > CompactedRevision);
 
     /// <summary>The version with exactly this mod revision, whether current or superseded.</summary>
     private KeyValue FindExactly(ByteString key, long modRevision) =>
         FindNewest(key) is { } latest && latest.ModRevision == modRevision
             ? latest
-            : PastPairs.ReadPutAt(_snapshot, key, modRevision)
+            : PastVersions.ReadPutAt(_snapshot, key, modRevision)
                 ?? throw new InvalidDataException($"the store has an event with mod revision {modRevision}, but not the key's version for it");
 
     /// <summary>The superseded version that is stored with an event; null if the event has none.</summary>
     private KeyValue? ReadPrevious(long revision, int sub, ByteString key) =>
         _snapshot.Read(Family.Events, StoredEvent.Key(revision, sub), key, static (stored, key) =>
-            StoredEvent.ReadPrevious(stored) is { IsEmpty: false } previous ? PairCodec.Read(previous, key) : null);
+            StoredEvent.ReadPrevious(stored) is { IsEmpty: false } previous ? KeyValueCodec.Read(previous, key) : null);
 }

@@ -12,7 +12,7 @@ namespace Granary.Storage.Replicas;
 /// </summary>
 public static class StateHash
 {
-    private const int PairsPerLook = 1024;
+    private const int KeyValuesPerCheck = 1024;
 
     /// <exception cref="OperationCanceledException">The token was canceled.</exception>
     public static uint Of(ReplicaView view, long revision, CancellationToken cancellationToken)
@@ -25,7 +25,7 @@ public static class StateHash
         using var cursor = view.Scan(KeyRange.All, revision);
         while (cursor.MoveNext(cancellationToken))
         {
-            if (++looked % PairsPerLook == 0)
+            if (++looked % KeyValuesPerCheck == 0)
             {
                 cancellationToken.ThrowIfCancellationRequested();
             }

@@ -5,7 +5,7 @@ namespace Granary.Storage.Replicas;
 
 /// <summary>
 /// A stored change: its revision, its key, and which version it superseded. If that version is small, it follows these fields. It is thus written once,
-/// appended in revision order, and found from its key through a <see cref="TrailCodec"/> chain.
+/// appended in revision order, and found from its key through a <see cref="VersionChainCodec"/> chain.
 /// </summary>
 public readonly record struct StoredEvent(long Revision, int Sub, bool IsDelete, ByteString ChangedKey, long PreviousModRevision)
 {
@@ -43,7 +43,7 @@ public readonly record struct StoredEvent(long Revision, int Sub, bool IsDelete,
     /// <summary>Which key changed.</summary>
     internal static ReadOnlySpan<byte> ReadKey(ReadOnlySpan<byte> value) => Read(value, out _, out _, out _);
 
-    /// <summary>The superseded version in the encoding of <see cref="PairCodec"/>; empty if there was none, or if it is in history.</summary>
+    /// <summary>The superseded version in the encoding of <see cref="KeyValueCodec"/>; empty if there was none, or if it is in history.</summary>
     internal static ReadOnlySpan<byte> ReadPrevious(ReadOnlySpan<byte> value)
     {
         Read(value, out _, out _, out var previous);

@@ -12,7 +12,7 @@ namespace Granary.Storage.Replicas;
 /// Each key with history in the range costs a seek. After some keys, the cursor therefore determines which keys have changed since the revision and, unless
 /// there are too many, visits only those.
 /// </summary>
-internal sealed class SupersededCursor : IPairCursor
+internal sealed class SupersededCursor : IKeyValueCursor
 {
     // The number of keys before the first search for changes. The threshold quadruples after each search.
     private const int KeysBeforeChanges = 16;
@@ -28,8 +28,8 @@ internal sealed class SupersededCursor : IPairCursor
     private readonly ByteWriter _seekKey = new();
 
     // The version at the cursor. Its stored bytes are loaded on first use.
-    private readonly ByteWriter _pair = new();
-    private PastPair _past;
+    private readonly ByteWriter _keyValue = new();
+    private PastVersion _past;
     private byte[] _key = [];
 
     // The cursor's state: before its first entry or in a paused move (_isUnderWay), on an unexamined entry (_isAhead), or on an examined one.
@@ -48,7 +48,7 @@ internal sealed class SupersededCursor : IPairCursor
         (_snapshot, _keys, _revision) = (snapshot, keys, revision);
         if (keys.IsSingleKey)
         {
-            _cursor = PastPairs.Entry(snapshot, keys.Start, revision);
+            _cursor = PastVersions.Entry(snapshot, keys.Start, revision);
             return;
         }
 
@@ -106,8 +106,8 @@ internal sealed class SupersededCursor : IPairCursor
 
             if (_revision < HistoryEntry.ReadEnd(_cursor.Value))
             {
-                _past = PastPairs.Find(HistoryEntry.Read(_cursor.Value), _revision)!.Value;
-                _pair.Clear();
+                _past = PastVersions.Find(HistoryEntry.Read(_cursor.Value), _revision)!.Value;
+                _keyValue.Clear();
                 return CursorMove.Pair;
             }
         }
@@ -115,11 +115,11 @@ internal sealed class SupersededCursor : IPairCursor
         return CursorMove.Paused;
     }
 
-    public long Lease => PairCodec.ReadModRevisionAndLease(StoredPair).Lease;
+    public long Lease => KeyValueCodec.ReadModRevisionAndLease(StoredKeyValue).Lease;
 
-    public KeyValue Read(bool withValue) => PairCodec.Read(StoredPair, UnsafeByteOperations.UnsafeWrap(_key), withValue);
+    public KeyValue Read(bool withValue) => KeyValueCodec.Read(StoredKeyValue, UnsafeByteOperations.UnsafeWrap(_key), withValue);
 
-    public int WriteTo(IBufferWriter<byte> target, bool withValue) => KeyValueWire.FromStored(_key, StoredPair, withValue).WriteTo(target);
+    public int WriteTo(IBufferWriter<byte> target, bool withValue) => KeyValueWire.FromStored(_key, StoredKeyValue, withValue).WriteTo(target);
 
     public void Dispose()
     {
@@ -127,16 +127,16 @@ internal sealed class SupersededCursor : IPairCursor
         _changes?.Dispose();
     }
 
-    private ReadOnlySpan<byte> StoredPair
+    private ReadOnlySpan<byte> StoredKeyValue
     {
         get
         {
-            if (_pair.Written.IsEmpty)
+            if (_keyValue.Written.IsEmpty)
             {
-                PastPairs.Copy(_snapshot, _past, HistoryEntry.Read(_cursor.Value).Pair, _pair);
+                PastVersions.Copy(_snapshot, _past, HistoryEntry.Read(_cursor.Value).Pair, _keyValue);
             }
 
-            return _pair.Written;
+            return _keyValue.Written;
         }
     }
 

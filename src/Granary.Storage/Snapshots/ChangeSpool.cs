@@ -26,8 +26,8 @@ public sealed class ChangeSpool : IDisposable
     public void Add(Event change, int sub)
     {
         var isDelete = change.Type == Event.Types.EventType.Delete;
-        var pair = isDelete ? new KeyValueWire { Key = change.Kv.Key.Span } : KeyValueWire.Of(change.Kv);
-        var bytes = pair.Size();
+        var keyValue = isDelete ? new KeyValueWire { Key = change.Kv.Key.Span } : KeyValueWire.Of(change.Kv);
+        var bytes = keyValue.Size();
         Span<byte> head = stackalloc byte[sizeof(long) + (3 * sizeof(int))];
         BitConverter.TryWriteBytes(head, change.Kv.ModRevision);
         BitConverter.TryWriteBytes(head[8..], sub);
@@ -35,13 +35,13 @@ public sealed class ChangeSpool : IDisposable
         BitConverter.TryWriteBytes(head[16..], bytes);
         _spool.Write(head);
         var record = Record(bytes);
-        pair.Write(record);
+        keyValue.Write(record);
         _spool.Write(record);
     }
 
     public void Dispose() => _spool.Dispose();
 
-    internal delegate void Taker(RevisionKey revision, in KeyValueWire pair);
+    internal delegate void Taker(RevisionKey revision, in KeyValueWire keyValue);
 
     /// <summary>Passes all changes up to a revision to a callback.</summary>
     internal void Read(long lastRevision, Taker take)

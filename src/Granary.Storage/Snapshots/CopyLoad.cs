@@ -29,11 +29,11 @@ public sealed class CopyLoad : IDisposable
     /// <summary>Starts a key interval whose key-values are read at a revision. Changes to its keys apply from that revision on.</summary>
     /// <param name="first">The first key, greater than every key added so far; empty for the first interval.</param>
     /// <param name="revision">Not less than the previous one; -1 if there are no key-values because every change will be added.</param>
-    public void BeginPairs(ByteString first, long revision) => _bases.Add((first.ToByteArray(), revision));
+    public void BeginKeyValues(ByteString first, long revision) => _bases.Add((first.ToByteArray(), revision));
 
-    public void AddPair(KeyValue pair)
+    public void AddKeyValue(KeyValue keyValue)
     {
-        _filler.AddPair(KeyValueWire.Of(pair));
+        _filler.AddKeyValue(KeyValueWire.Of(keyValue));
         if (_filler.IsFull)
         {
             _filler.Write();
@@ -86,12 +86,12 @@ public sealed class CopyLoad : IDisposable
     {
         foreach (var changes in _changes)
         {
-            changes.Read(lastRevision, (RevisionKey revision, in KeyValueWire pair) =>
+            changes.Read(lastRevision, (RevisionKey revision, in KeyValueWire keyValue) =>
             {
-                var compacted = BaseOf(pair.Key);
+                var compacted = BaseOf(keyValue.Key);
                 if (revision.Main >= compacted)
                 {
-                    _filler.AddChange(revision, pair, compacted);
+                    _filler.AddChange(revision, keyValue, compacted);
                 }
 
                 if (_filler.IsFull)

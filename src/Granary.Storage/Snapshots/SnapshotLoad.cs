@@ -136,8 +136,8 @@ public sealed class SnapshotLoad
                 continue;
             }
 
-            var pair = Pair(bucket, revision);
-            _filler.AddChange(revision, pair, compacted);
+            var keyValue = Pair(bucket, revision);
+            _filler.AddChange(revision, keyValue, compacted);
             last = revision.Main;
             if (_filler.IsFull)
             {
@@ -156,12 +156,12 @@ public sealed class SnapshotLoad
     {
         try
         {
-            var pair = KeyValueWire.Read(bucket.Value);
-            return pair.Key.IsEmpty ? throw Damaged(bucket, $"the record of revision {revision.Main} has no key")
-                : revision.IsTombstone && pair.Lease != 0 ? throw Damaged(bucket, $"the record of revision {revision.Main} deletes a key and gives it a lease")
-                : !revision.IsTombstone && !IsOf(revision.Main, pair)
-                    ? throw Damaged(bucket, $"the record of revision {revision.Main} is inconsistent: create revision {pair.CreateRevision}, mod revision {pair.ModRevision}, version {pair.Version}")
-                : pair;
+            var keyValue = KeyValueWire.Read(bucket.Value);
+            return keyValue.Key.IsEmpty ? throw Damaged(bucket, $"the record of revision {revision.Main} has no key")
+                : revision.IsTombstone && keyValue.Lease != 0 ? throw Damaged(bucket, $"the record of revision {revision.Main} deletes a key and gives it a lease")
+                : !revision.IsTombstone && !IsOf(revision.Main, keyValue)
+                    ? throw Damaged(bucket, $"the record of revision {revision.Main} is inconsistent: create revision {keyValue.CreateRevision}, mod revision {keyValue.ModRevision}, version {keyValue.Version}")
+                : keyValue;
         }
         catch (InvalidDataException exception)
         {
@@ -170,9 +170,9 @@ public sealed class SnapshotLoad
     }
 
     // The restore relies on this invariant: only version 1 of a key has no predecessor.
-    private static bool IsOf(long revision, in KeyValueWire pair) =>
-        pair.ModRevision == revision && pair.Version > 0 && pair.CreateRevision > 0 && pair.CreateRevision <= revision
-        && pair.Version == 1 == (pair.CreateRevision == revision);
+    private static bool IsOf(long revision, in KeyValueWire keyValue) =>
+        keyValue.ModRevision == revision && keyValue.Version > 0 && keyValue.CreateRevision > 0 && keyValue.CreateRevision <= revision
+        && keyValue.Version == 1 == (keyValue.CreateRevision == revision);
 
     private T Message<T>(BoltCursor bucket, ReadOnlySpan<byte> stored, string what)
         where T : Google.Protobuf.IMessage<T>, new()

@@ -15,7 +15,7 @@ internal sealed class StoreFiller : IDisposable
 
     // The first synthetic sub-revision for versions that arrive without their event. Their real sub-revisions are unknown, but they must be unique
     // within a revision. No txn has this many changes.
-    private const int PairsAlone = 1 << 30;
+    private const int KeyValuesAlone = 1 << 30;
 
     private readonly IStore _store;
     private readonly IStoreBatch _batch;
@@ -28,7 +28,7 @@ internal sealed class StoreFiller : IDisposable
     private readonly Dictionary<byte[], byte[]?>.AlternateLookup<ReadOnlySpan<byte>> _pendingByKey;
     private readonly HashSet<long> _leases = [];
     private readonly bool _leasesComeLast;
-    private int _pairsAlone;
+    private int _keyValuesAlone;
 
     // A snapshot of the batches written so far, for lookups; created on demand.
     private IStoreSnapshot? _written;
@@ -76,32 +76,32 @@ internal sealed class StoreFiller : IDisposable
 
     /// <summary>Adds a change. The changes of each key must be added in revision order.</summary>
     /// <param name="revision">Its revision and sub-revision.</param>
-    /// <param name="pair">The key-value that was put; only the key for a delete.</param>
+    /// <param name="keyValue">The key-value that was put; only the key for a delete.</param>
     /// <param name="compacted">The oldest readable revision of this key.</param>
-    public void AddChange(RevisionKey revision, in KeyValueWire pair, long compacted)
+    public void AddChange(RevisionKey revision, in KeyValueWire keyValue, long compacted)
     {
         // A new key has no previous version, so most keys of most databases need no lookup.
-        var previous = revision.IsTombstone || pair.Version > 1 ? Find(pair.Key) : null;
+        var previous = revision.IsTombstone || keyValue.Version > 1 ? Find(keyValue.Key) : null;
         long previousModRevision = 0;
         long previousLease = 0;
         if (previous is not null)
         {
-            var before = KeyValueWire.FromStored(pair.Key, LatestEntry.PairOf(previous));
+            var before = KeyValueWire.FromStored(keyValue.Key, LatestEntry.KeyValueOf(previous));
             previousLease = before.Lease;
             previousModRevision = revision.Main > compacted ? before.ModRevision : 0;
         }
-        else if (revision.Main > compacted && (revision.IsTombstone || pair.Version > 1))
+        else if (revision.Main > compacted && (revision.IsTombstone || keyValue.Version > 1))
         {
             Gaps++;
         }
 
-        var key = pair.Key.ToArray();
-        Attach(key, previousLease, pair.Lease);
-        ReadOnlySpan<byte> trail = [];
+        var key = keyValue.Key.ToArray();
+        Attach(key, previousLease, keyValue.Lease);
+        ReadOnlySpan<byte> versionChain = [];
         if (revision.Main >= compacted)
         {
             _events.Put(revision.Main, (int)revision.Sub, revision.IsTombstone, key, previousModRevision, previousModRevision == 0 ? [] : previous);
-            trail = _events.Trail;
+            versionChain = _events.VersionChain;
         }
 
         if (revision.IsTombstone)
@@ -111,19 +111,19 @@ internal sealed class StoreFiller : IDisposable
         }
         else
         {
-            PutLatest(key, pair, (int)revision.Sub, trail);
+            PutLatest(key, keyValue, (int)revision.Sub, versionChain);
         }
 
-        Added(revision.Length, pair);
+        Added(revision.Length, keyValue);
     }
 
     /// <summary>Adds a version of the base state, which has no event and precedes all changes of its key.</summary>
-    public void AddPair(in KeyValueWire pair)
+    public void AddKeyValue(in KeyValueWire keyValue)
     {
-        var key = pair.Key.ToArray();
-        Attach(key, 0, pair.Lease);
-        PutLatest(key, pair, PairsAlone + _pairsAlone++, []);
-        Added(RevisionKey.Bytes, pair);
+        var key = keyValue.Key.ToArray();
+        Attach(key, 0, keyValue.Lease);
+        PutLatest(key, keyValue, KeyValuesAlone + _keyValuesAlone++, []);
+        Added(RevisionKey.Bytes, keyValue);
     }
 
     /// <summary>Writes the buffered records.</summary>
@@ -161,25 +161,25 @@ internal sealed class StoreFiller : IDisposable
         _batch.Dispose();
     }
 
-    private void PutLatest(byte[] key, in KeyValueWire pair, int sub, ReadOnlySpan<byte> trail)
+    private void PutLatest(byte[] key, in KeyValueWire keyValue, int sub, ReadOnlySpan<byte> versionChain)
     {
         _value.Clear();
-        LatestEntry.WriteTrail(_value, trail);
-        _value.Varint(pair.CreateRevision);
-        _value.Varint(pair.ModRevision);
-        _value.Varint(pair.Version);
-        _value.Varint(pair.Lease);
+        LatestEntry.WriteVersionChain(_value, versionChain);
+        _value.Varint(keyValue.CreateRevision);
+        _value.Varint(keyValue.ModRevision);
+        _value.Varint(keyValue.Version);
+        _value.Varint(keyValue.Lease);
         _value.Varint(sub);
-        _value.Bytes(pair.Value);
+        _value.Bytes(keyValue.Value);
         var stored = _value.Written.ToArray();
         _batch.Put(Family.Latest, key, stored);
         _pending[key] = stored;
     }
 
-    private void Added(int revisionBytes, in KeyValueWire pair)
+    private void Added(int revisionBytes, in KeyValueWire keyValue)
     {
         Records++;
-        WaitingBytes += revisionBytes + pair.Size();
+        WaitingBytes += revisionBytes + keyValue.Size();
     }
 
     private byte[]? Find(ReadOnlySpan<byte> key)

@@ -2,5 +2,5 @@ namespace Granary.Storage.Snapshots;
 
 /// <summary>Where temporary files may be.</summary>
 /// <param name="Directory">The directory. The files are unlinked, so they disappear at the latest when the process exits.</param>
-/// <param name="HasRoom">Returns whether the disk has space for more of them beyond the reserve. Called repeatedly; null skips the check.</param>
-public sealed record TemporarySpace(string Directory, Func<bool>? HasRoom = null);
+/// <param name="HasSpace">Returns whether the disk has space for more of them beyond the reserve. Called repeatedly; null skips the check.</param>
+public sealed record TemporarySpace(string Directory, Func<bool>? HasSpace = null);

@@ -39,7 +39,7 @@ public interface IStore : IDisposable
     long UnflushedBytes { get; }
 
     /// <summary>The store's current statistics.</summary>
-    StoreFigures Figures { get; }
+    StoreStatistics Statistics { get; }
 }
 
 /// <summary>Changes to be made together.</summary>
@@ -77,7 +77,7 @@ public interface IStoreSnapshot : IDisposable
     IStoreCursor ScanOnce(Family family, ReadOnlySpan<byte> start = default, byte[]? end = null);
 
     /// <summary>The approximate chunks of a family, in any order, for callers that scan several parts concurrently.</summary>
-    IReadOnlyList<StorePiece> Pieces(Family family);
+    IReadOnlyList<StoreChunk> Chunks(Family family);
 }
 
 /// <summary>Iterates over a family in key order. The spans are valid until the next move.</summary>

@@ -18,17 +18,17 @@ internal sealed class ClientComparison(CompareOptions options, Report report) : 
         await using var server = await Server.Start(Product.Granary, cancellationToken);
         await using var ours = new GranaryClient(server.Address);
         var load = new ClientLoad(options);
-        List<Figures> otherRounds = [];
-        List<Figures> ourRounds = [];
+        List<Statistics> otherRounds = [];
+        List<Statistics> ourRounds = [];
         for (var round = 0; round < options.Rounds; round++)
         {
             // After a watch that was given up, another one of the same client waits for ever.
             using var other = new EtcdClient(server.Address, configureChannelOptions: static options => options.Credentials = Grpc.Core.ChannelCredentials.Insecure);
-            otherRounds.Add(new Figures(
+            otherRounds.Add(new Statistics(
                 await load.Measure(Callers, key => other.PutAsync(Request(key), cancellationToken: cancellationToken), cancellationToken),
                 await load.Measure(Callers, key => other.GetAsync(key, cancellationToken: cancellationToken), cancellationToken),
                 await ClientLoad.Watch(ours, (start, told, ending) => Watch(other, start, told, ending), cancellationToken)));
-            ourRounds.Add(new Figures(
+            ourRounds.Add(new Statistics(
                 await load.Measure(Callers, key => ours.PutAsync(key, ClientLoad.Value, cancellationToken: cancellationToken), cancellationToken),
                 await load.Measure(Callers, key => ours.GetAsync(key, cancellationToken), cancellationToken),
                 await ClientLoad.Watch(ours, (start, told, ending) => ClientLoad.Told(ours, start, told, ending), cancellationToken)));
@@ -43,7 +43,7 @@ internal sealed class ClientComparison(CompareOptions options, Report report) : 
         Row("events/s of 20 watches of the same", Better.More, static figures => figures.Watch.PerSecond);
         Row("— bytes allocated for one", Better.Less, static figures => figures.Watch.Bytes);
 
-        void Row(string name, Better better, Func<Figures, double> figure) =>
+        void Row(string name, Better better, Func<Statistics, double> figure) =>
             table.Row(name, "F0", better, Median.Of(otherRounds, figure), Median.Of(ourRounds, figure), isPrincipal: true);
     }
 
@@ -75,5 +75,5 @@ internal sealed class ClientComparison(CompareOptions options, Report report) : 
     private static Etcdserverpb.PutRequest Request(string key) =>
         new() { Key = Google.Protobuf.ByteString.CopyFromUtf8(key), Value = Google.Protobuf.UnsafeByteOperations.UnsafeWrap(ClientLoad.Value) };
 
-    private sealed record Figures(ClientLoad.Rate Put, ClientLoad.Rate Get, ClientLoad.Rate Watch);
+    private sealed record Statistics(ClientLoad.Rate Put, ClientLoad.Rate Get, ClientLoad.Rate Watch);
 }

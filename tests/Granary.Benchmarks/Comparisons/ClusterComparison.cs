@@ -40,7 +40,7 @@ internal sealed class ClusterComparison(CompareOptions options, int joinKeys, Re
 
     private async Task Compare(CancellationToken cancellationToken)
     {
-        var rounds = await Rounds<Figures>.Run(options.Rounds, "cluster", async product =>
+        var rounds = await Rounds<Statistics>.Run(options.Rounds, "cluster", async product =>
         {
             if (product == Product.Etcd)
             {
@@ -60,7 +60,7 @@ internal sealed class ClusterComparison(CompareOptions options, int joinKeys, Re
         rounds.Row(table, "put at the leader → event at one that follows, p50, ms", "F2", Better.Less, static figures => figures.EventMilliseconds, isPrincipal: true);
     }
 
-    private async Task<Figures> Measure(IReadOnlyList<Server> servers, Func<Task<Server?>> findLeader, CancellationToken cancellationToken)
+    private async Task<Statistics> Measure(IReadOnlyList<Server> servers, Func<Task<Server?>> findLeader, CancellationToken cancellationToken)
     {
         Server? leader = null;
         await Eventually.Holds("there is a leader", async () => (leader = await findLeader()) is not null, Deadline, cancellationToken);
@@ -75,7 +75,7 @@ internal sealed class ClusterComparison(CompareOptions options, int joinKeys, Re
             // Each silo compiles the same for itself, on the CPUs that one has to itself in other comparisons.
             Warmup = Size * options.Warmup,
         };
-        return new Figures(
+        return new Statistics(
             await LoadRun.Run(everywhere, cancellationToken),
             await LoadRun.Run(load with { Clients = 1, Connections = 1 }, cancellationToken),
             await LoadRun.Run(load with { Workload = Workload.Range, Endpoints = [new Uri(follower.Address)] }, cancellationToken),
@@ -112,7 +112,7 @@ internal sealed class ClusterComparison(CompareOptions options, int joinKeys, Re
         return Stopwatch.GetElapsedTime(start).TotalSeconds;
     }
 
-    private sealed record Figures(LoadResult Puts, LoadResult OneClient, LoadResult Ranges, double EventMilliseconds)
+    private sealed record Statistics(LoadResult Puts, LoadResult OneClient, LoadResult Ranges, double EventMilliseconds)
     {
         public override string ToString() => string.Create(
             CultureInfo.InvariantCulture, $"\n  puts {Puts}\n  one client {OneClient}\n  ranges {Ranges}\n  event p50 {EventMilliseconds:F2} ms");

@@ -25,8 +25,8 @@ internal sealed class InClusterComparison(CompareOptions options, Report report)
             ["advertise-client-urls"] = address,
             ["log-level"] = "error",
         };
-        List<Figures> wireRounds = [];
-        List<Figures> directRounds = [];
+        List<Statistics> wireRounds = [];
+        List<Statistics> directRounds = [];
         await using (var host = await GranaryHost.StartAsync(settings, static silo => silo.AddGranaryClient(), cancellationToken))
         {
             await using var wire = new GranaryClient(address);
@@ -47,7 +47,7 @@ internal sealed class InClusterComparison(CompareOptions options, Report report)
         Row("reads of one key/s, one caller", static figures => figures.GetOfOne);
         Row("events/s of 20 watches of the same", static figures => figures.Watch);
 
-        void Row(string name, Func<Figures, ClientLoad.Rate> figure)
+        void Row(string name, Func<Statistics, ClientLoad.Rate> figure)
         {
             table.Row(
                 name, "F0", Better.More, Median.Of(wireRounds, round => figure(round).PerSecond), Median.Of(directRounds, round => figure(round).PerSecond), isPrincipal: true);
@@ -55,10 +55,10 @@ internal sealed class InClusterComparison(CompareOptions options, Report report)
         }
     }
 
-    private async Task<Figures> Measure(IGranaryClient client, CancellationToken cancellationToken)
+    private async Task<Statistics> Measure(IGranaryClient client, CancellationToken cancellationToken)
     {
         var load = new ClientLoad(options);
-        return new Figures(
+        return new Statistics(
             await load.Measure(Callers, Put, cancellationToken),
             await load.Measure(1, Put, cancellationToken),
             await load.Measure(Callers, Get, cancellationToken),
@@ -70,5 +70,5 @@ internal sealed class InClusterComparison(CompareOptions options, Report report)
         Task Get(string key) => client.GetAsync(key, cancellationToken);
     }
 
-    private sealed record Figures(ClientLoad.Rate Put, ClientLoad.Rate PutOfOne, ClientLoad.Rate Get, ClientLoad.Rate GetOfOne, ClientLoad.Rate Watch);
+    private sealed record Statistics(ClientLoad.Rate Put, ClientLoad.Rate PutOfOne, ClientLoad.Rate Get, ClientLoad.Rate GetOfOne, ClientLoad.Rate Watch);
 }

@@ -11,7 +11,7 @@ internal sealed class LargeDeletionComparison(CompareOptions options, Report rep
 
     public async Task Run(CancellationToken cancellationToken)
     {
-        var rounds = await Rounds<Figures>.Run(options.Rounds, "large deletions", product => Measure(product, cancellationToken));
+        var rounds = await Rounds<Statistics>.Run(options.Rounds, "large deletions", product => Measure(product, cancellationToken));
         var table = report.Table("Large deletions");
         WriteRows(table, rounds, f => f.ByLease, f => f.ByRange, isPrincipal: true);
         rounds.Row(table, "CPU used by others, %", "F0", Better.Neither, f => 100 * f.OthersCpuShare);
@@ -26,7 +26,7 @@ internal sealed class LargeDeletionComparison(CompareOptions options, Report rep
         rounds.Row(table, "slowest put meanwhile, ms", "F0", Better.Less, f => byRange(f).SlowestPut, isPrincipal);
     }
 
-    private static async Task<Figures> Measure(Product product, CancellationToken cancellationToken)
+    private static async Task<Statistics> Measure(Product product, CancellationToken cancellationToken)
     {
         await using var server = await Server.Start(product, cancellationToken);
         var connections = Connection.Open(new Uri(server.Address), Connections);
@@ -35,7 +35,7 @@ internal sealed class LargeDeletionComparison(CompareOptions options, Report rep
             // The first one is for the runtimes to be warm.
             await LargeDeletion.ByLease(connections, cancellationToken);
             var others = OthersCpu.Watch(server.ProcessId);
-            return new Figures(
+            return new Statistics(
                 await LargeDeletion.ByLease(connections, cancellationToken), await LargeDeletion.ByRange(connections, cancellationToken), others.Share());
         }
         finally
@@ -44,5 +44,5 @@ internal sealed class LargeDeletionComparison(CompareOptions options, Report rep
         }
     }
 
-    private sealed record Figures(LargeDeletion ByLease, LargeDeletion ByRange, double OthersCpuShare);
+    private sealed record Statistics(LargeDeletion ByLease, LargeDeletion ByRange, double OthersCpuShare);
 }

@@ -30,7 +30,7 @@ internal sealed class LeaseComparison(CompareOptions options, Report report)
 
     public async Task Run(CancellationToken cancellationToken)
     {
-        var rounds = await Rounds<Figures>.Run(options.Rounds, "leases", product => Measure(product, cancellationToken));
+        var rounds = await Rounds<Statistics>.Run(options.Rounds, "leases", product => Measure(product, cancellationToken));
         var table = report.Table("Leases");
         rounds.Row(table, $"grants/s, {Clients} clients", "F0", Better.More, f => f.Grants.PerSecond, isPrincipal: true);
         rounds.Row(table, "server CPU, µs/grant", "F1", Better.Less, f => f.Grants.ServerCpuMicroseconds);
@@ -50,7 +50,7 @@ internal sealed class LeaseComparison(CompareOptions options, Report report)
         rounds.Row(table, "bytes more per lease", "F0", Better.Less, f => f.BytesPerLease);
     }
 
-    private async Task<Figures> Measure(Product product, CancellationToken cancellationToken)
+    private async Task<Statistics> Measure(Product product, CancellationToken cancellationToken)
     {
         await using var server = await Server.Start(product, cancellationToken);
         var connections = Connection.Open(new Uri(server.Address), Connections);
@@ -70,7 +70,7 @@ internal sealed class LeaseComparison(CompareOptions options, Report report)
             await LargeDeletion.ByLease(connections, cancellationToken);
             var byLease = await LargeDeletion.ByLease(connections, cancellationToken);
             var byRange = await LargeDeletion.ByRange(connections, cancellationToken);
-            return new Figures(grants, keepAlives, revokes, byLease, byRange, others.Share());
+            return new Statistics(grants, keepAlives, revokes, byLease, byRange, others.Share());
         }
         finally
         {
@@ -189,6 +189,6 @@ internal sealed class LeaseComparison(CompareOptions options, Report report)
 
     private sealed record Rate(double PerSecond, double ServerCpuMicroseconds);
 
-    private sealed record Figures(
+    private sealed record Statistics(
         Rate Grants, Rate KeepAlives, Rate Revokes, LargeDeletion ByLease, LargeDeletion ByRange, double OthersCpuShare);
 }

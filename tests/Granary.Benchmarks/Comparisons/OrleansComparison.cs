@@ -49,7 +49,7 @@ internal sealed class OrleansComparison(CompareOptions options, Report report)
             },
             cancellationToken))
         {
-            (string Name, OrleansProviders Providers, List<OrleansProviders.Figures> Rounds)[] all =
+            (string Name, OrleansProviders Providers, List<OrleansProviders.Statistics> Rounds)[] all =
             [
                 ("Redis", Providers(redisSilo.Services), []),
                 ("PostgreSQL", Providers(postgresSilo.Services), []),
@@ -123,7 +123,7 @@ internal sealed class OrleansComparison(CompareOptions options, Report report)
         services.GetRequiredService<ILocalSiloDetails>().SiloAddress,
         options);
 
-    private void Table(string other, List<OrleansProviders.Figures> ofOther, string ours, List<OrleansProviders.Figures> ofOurs)
+    private void Table(string other, List<OrleansProviders.Statistics> ofOther, string ours, List<OrleansProviders.Statistics> ofOurs)
     {
         var table = report.Table($"Orleans' providers: {ours} beside {other}", other, ours);
         Row("states written/s, 100 callers", static figures => figures.Write);
@@ -135,7 +135,7 @@ internal sealed class OrleansComparison(CompareOptions options, Report report)
             Row("entries of the directory made and removed/s, 100 callers", static figures => figures.Entry!);
         }
 
-        void Row(string row, Func<OrleansProviders.Figures, ClientLoad.Rate> figure) =>
+        void Row(string row, Func<OrleansProviders.Statistics, ClientLoad.Rate> figure) =>
             table.Row(row, "F0", Better.More, Median.Of(ofOther, round => figure(round).PerSecond), Median.Of(ofOurs, round => figure(round).PerSecond), isPrincipal: true);
     }
 }

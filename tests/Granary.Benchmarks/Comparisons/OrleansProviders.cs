@@ -14,10 +14,10 @@ internal sealed class OrleansProviders(IGrainStorage storage, IReminderTable rem
 
     private readonly ConcurrentDictionary<string, GrainState<ComparedState>> _states = new();
 
-    public async Task<Figures> Measure(CancellationToken cancellationToken)
+    public async Task<Statistics> Measure(CancellationToken cancellationToken)
     {
         var load = new ClientLoad(options);
-        return new Figures(
+        return new Statistics(
             await load.Measure(Callers, Write, cancellationToken),
             await load.Measure(1, Write, cancellationToken),
             await load.Measure(Callers, Read, cancellationToken),
@@ -57,5 +57,5 @@ internal sealed class OrleansProviders(IGrainStorage storage, IReminderTable rem
 
     private static GrainId Grain(string key) => GrainId.Create("compared", key);
 
-    internal sealed record Figures(ClientLoad.Rate Write, ClientLoad.Rate WriteOfOne, ClientLoad.Rate Read, ClientLoad.Rate Reminder, ClientLoad.Rate? Entry);
+    internal sealed record Statistics(ClientLoad.Rate Write, ClientLoad.Rate WriteOfOne, ClientLoad.Rate Read, ClientLoad.Rate Reminder, ClientLoad.Rate? Entry);
 }

@@ -21,7 +21,7 @@ internal sealed class RestartComparison(CompareOptions options, Report report)
     public async Task Run(CancellationToken cancellationToken)
     {
         var keys = Comparison.KeySpace(options.RestartKeys);
-        var rounds = await Rounds<Figures>.Run(options.Rounds, "restart", product => Measure(product, keys, cancellationToken));
+        var rounds = await Rounds<Statistics>.Run(options.Rounds, "restart", product => Measure(product, keys, cancellationToken));
 
         var table = report.Table($"Restart with {keys.Count:N0} keys of {Comparison.ValueBytes} B");
         rounds.Row(table, "filling, s", "F1", Better.Less, f => f.Filling.TotalSeconds);
@@ -36,7 +36,7 @@ internal sealed class RestartComparison(CompareOptions options, Report report)
         rounds.Row(table, "data on disk, MB", "F0", Better.Less, f => f.DiskMegabytes);
     }
 
-    private static async Task<Figures> Measure(Product product, KeySpace keys, CancellationToken cancellationToken)
+    private static async Task<Statistics> Measure(Product product, KeySpace keys, CancellationToken cancellationToken)
     {
         await using var server = await Server.Start(product, cancellationToken);
         await server.Kill(cancellationToken);
@@ -56,7 +56,7 @@ internal sealed class RestartComparison(CompareOptions options, Report report)
         var stopped = await Start(server, keys, cancellationToken);
 
         var diskBytes = new DirectoryInfo(server.DataDirectory).EnumerateFiles("*", SearchOption.AllDirectories).Sum(file => file.Length);
-        return new Figures(filling, filledRss, empty, killed, stopping, stopped, diskBytes / (double)(1 << 20));
+        return new Statistics(filling, filledRss, empty, killed, stopping, stopped, diskBytes / (double)(1 << 20));
     }
 
     /// <param name="server">It does not run.</param>
@@ -125,7 +125,7 @@ internal sealed class RestartComparison(CompareOptions options, Report report)
 
     private sealed record Restart(TimeSpan FirstAnswer, double RssMegabytes);
 
-    private sealed record Figures(
+    private sealed record Statistics(
         TimeSpan Filling,
         double FilledRssMegabytes,
         Restart Empty,

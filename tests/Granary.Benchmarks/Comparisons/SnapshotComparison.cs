@@ -25,8 +25,8 @@ internal sealed class SnapshotComparison(CompareOptions options, Report report)
         var keys = Comparison.KeySpace(options.RestartKeys);
         await using var etcd = await Filled(Product.Etcd, keys, cancellationToken);
         await using var granary = await Filled(Product.Granary, keys, cancellationToken);
-        var ofEtcd = new List<Figures>();
-        var ofGranary = new List<Figures>();
+        var ofEtcd = new List<Statistics>();
+        var ofGranary = new List<Statistics>();
         for (var round = -WarmUps; round < options.Rounds; round++)
         {
             var (theirs, ours) = (await Take(etcd, cancellationToken), await Take(granary, cancellationToken));
@@ -64,7 +64,7 @@ internal sealed class SnapshotComparison(CompareOptions options, Report report)
         table.Row("restore, s", "F2", Better.Less, Median.Of(restoredByEtcdutl, r => r.Seconds), Median.Of(restoredByGranary, r => r.Seconds), isPrincipal: true);
         table.Row("copy of that file, s", "F2", Better.Neither, Median.Of(restoredByEtcdutl, r => r.CopySeconds), Median.Of(restoredByGranary, r => r.CopySeconds));
 
-        void Row(string name, string format, Better better, Func<Figures, double> figure, bool isPrincipal = false, double? target = null) =>
+        void Row(string name, string format, Better better, Func<Statistics, double> figure, bool isPrincipal = false, double? target = null) =>
             table.Row(name, format, better, Median.Of(ofEtcd, figure), Median.Of(ofGranary, figure), isPrincipal, target);
     }
 
@@ -75,7 +75,7 @@ internal sealed class SnapshotComparison(CompareOptions options, Report report)
         return server;
     }
 
-    private static async Task<Figures> Take(Server server, CancellationToken cancellationToken)
+    private static async Task<Statistics> Take(Server server, CancellationToken cancellationToken)
     {
         using var connection = new Connection(new Uri(server.Address));
         var before = ProcessSample.Of(server.ProcessId);
@@ -93,7 +93,7 @@ internal sealed class SnapshotComparison(CompareOptions options, Report report)
 
         var seconds = Stopwatch.GetElapsedTime(start).TotalSeconds;
         await taken.CancelAsync();
-        var figures = new Figures(
+        var figures = new Statistics(
             bytes / Megabyte, seconds, (ProcessSample.Of(server.ProcessId).Cpu - before.Cpu).TotalSeconds, await peak - before.RssMegabytes);
         await Console.Error.WriteLineAsync($"{server.Product}: {figures}");
         return figures;
@@ -145,7 +145,7 @@ internal sealed class SnapshotComparison(CompareOptions options, Report report)
         return figures;
     }
 
-    private sealed record Figures(double Megabytes, double Seconds, double CpuSeconds, double ExtraMebibytes);
+    private sealed record Statistics(double Megabytes, double Seconds, double CpuSeconds, double ExtraMebibytes);
 
     private sealed record Restored(double Seconds, double CopySeconds);
 }

@@ -23,7 +23,7 @@ internal sealed class WatchComparison(CompareOptions options, Report report)
 
     public async Task Run(CancellationToken cancellationToken)
     {
-        var rounds = await Rounds<Figures>.Run(options.Rounds, "watch", product => Measure(product, cancellationToken));
+        var rounds = await Rounds<Statistics>.Run(options.Rounds, "watch", product => Measure(product, cancellationToken));
         var table = report.Table("Watch");
         rounds.Row(table, "put→event, 1 watcher, p50, ms", "F3", Better.Less, f => f.One.P50);
         rounds.Row(table, "put→event, 1 watcher, p99, ms", "F3", Better.Less, f => f.One.P99, isPrincipal: true);
@@ -39,7 +39,7 @@ internal sealed class WatchComparison(CompareOptions options, Report report)
         rounds.Row(table, "idle watcher, a stream each, bytes", "F0", Better.Less, f => f.BytesPerStream, isPrincipal: true);
     }
 
-    private async Task<Figures> Measure(Product product, CancellationToken cancellationToken)
+    private async Task<Statistics> Measure(Product product, CancellationToken cancellationToken)
     {
         await using var server = await Server.Start(product, cancellationToken);
         var endpoint = new Uri(server.Address);
@@ -73,7 +73,7 @@ internal sealed class WatchComparison(CompareOptions options, Report report)
             streams.ForEach(stream => stream.Dispose());
         }
 
-        return new Figures(one, hundred, eventsPerSecond, cpuPerEvent, pacedWithout, pacedWith, bytesPerWatcher, bytesPerStream);
+        return new Statistics(one, hundred, eventsPerSecond, cpuPerEvent, pacedWithout, pacedWith, bytesPerWatcher, bytesPerStream);
     }
 
     private static Task<LoadResult> Puts(Uri endpoint, TimeSpan duration, int processId, CancellationToken cancellationToken) => LoadRun.Run(
@@ -151,7 +151,7 @@ internal sealed class WatchComparison(CompareOptions options, Report report)
         return (Events / elapsed.TotalSeconds, cpu.TotalMicroseconds / Events);
     }
 
-    private sealed record Figures(
+    private sealed record Statistics(
         Percentiles One,
         Percentiles Hundred,
         double EventsPerSecond,

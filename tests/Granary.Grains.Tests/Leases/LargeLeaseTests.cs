@@ -31,8 +31,8 @@ public sealed class LargeLeaseTests
         using var view = store.Replica.View();
         Assert.Equal(0, view.CountAttached(7, Stop).Count);
         var revoke = new LeaseRevokeRequest { ID = 7 };
-        Assert.Throws<LargeDeletionException>(() => new BatchEvaluation(view, decidesLarge: false).Revoke(revoke, Stop));
-        var beside = new BatchEvaluation(view, decidesLarge: true);
+        Assert.Throws<LargeDeletionException>(() => new BatchEvaluation(view, evaluatesLarge: false).Revoke(revoke, Stop));
+        var beside = new BatchEvaluation(view, evaluatesLarge: true);
         beside.Revoke(revoke, Stop);
         Assert.Empty(beside.Commits);
         Assert.Equal((7, 0), (Assert.Single(beside.LeaseChanges).Id, beside.LeaseChanges[0].TtlSeconds));
@@ -49,7 +49,7 @@ public sealed class LargeLeaseTests
         }
 
         using var view = store.Replica.View();
-        var evaluation = new BatchEvaluation(view, decidesLarge: true, listedDeletions: 100);
+        var evaluation = new BatchEvaluation(view, evaluatesLarge: true, listedDeletions: 100);
         evaluation.Revoke(new LeaseRevokeRequest { ID = 7 }, Stop);
         var bulk = Assert.Single(Assert.Single(evaluation.Commits)).Bulk!;
         Assert.Equal((400, new KeyRange(Key(50), KeyRange.Successor(Key(449)))), (bulk.Count, bulk.Within));

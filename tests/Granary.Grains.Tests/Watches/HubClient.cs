@@ -6,7 +6,7 @@ namespace Granary.Grains.Tests.Watches;
 /// <summary>One who has a watch stream: what it asked for and what it was sent.</summary>
 internal sealed class HubClient(int capacityBytes)
 {
-    public WatchOutlet Outlet { get; } = new(capacityBytes, requiresLeader: false);
+    public WatchSendBuffer SendBuffer { get; } = new(capacityBytes, requiresLeader: false);
 
     public List<WatchResponse> Received { get; } = [];
 

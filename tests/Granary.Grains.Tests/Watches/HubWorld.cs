@@ -11,7 +11,7 @@ internal sealed class HubWorld : IDisposable
 {
     private readonly ReplicatedModel _store;
     private readonly WatchHub _hub;
-    private readonly HistoryHold _hold = new(TimeProvider.System);
+    private readonly HistoryPin _hold = new(TimeProvider.System);
     private readonly PhysicalCompaction _compaction;
     private readonly Dictionary<int, HubClient> _clients = new() { [1] = new HubClient(900), [2] = new HubClient(1 << 20) };
     private CatchUpPass? _pass;
@@ -27,7 +27,7 @@ internal sealed class HubWorld : IDisposable
         NotePosition();
     }
 
-    public int Owed => _hub.OwedCount;
+    public int Owed => _hub.PendingCount;
 
     public bool IsReclaimed => _compaction.IsDone;
 
@@ -157,7 +157,7 @@ internal sealed class HubWorld : IDisposable
 
         var start = request.StartRevision == 0 ? _store.Replica.State.Revision + 1 : request.StartRevision;
         client.Created.Add(client.NextId++, (request, start));
-        _hub.Create(action.Stream, client.Outlet, request, _store.Replica.State.Revision);
+        _hub.Create(action.Stream, client.SendBuffer, request, _store.Replica.State.Revision);
     }
 
     private void Deliver(int count, int skip)
@@ -188,12 +188,12 @@ internal sealed class HubWorld : IDisposable
         }
     }
 
-    private void NotePosition() => _hold.Note(_hub.Position, _hub.OwedRevision(), _hub.OwedSteps);
+    private void NotePosition() => _hold.Note(_hub.Position, _hub.PinnedRevision(), _hub.PendingSteps);
 
     private bool Take(int stream)
     {
         var client = _clients[stream];
-        if (!client.Outlet.TryTake(out var outgoing, out _, out var roomAgain))
+        if (!client.SendBuffer.TryTake(out var outgoing, out _, out var roomAgain))
         {
             return false;
         }

@@ -22,12 +22,12 @@ public sealed class CommitLogTests : IDisposable
     private readonly FillingStore _store = new();
     private readonly Replica _replica;
     private volatile bool _failing;
-    private volatile DiskRoom _room = DiskRoom.Writes;
+    private volatile DiskCapacity _room = DiskCapacity.Writes;
 
     // From this revision on there is room for compactions alone.
     private long _fullFrom = long.MaxValue;
 
-    public CommitLogTests() => _replica = new Replica(_store) { HasRoomForHistory = () => Room != DiskRoom.Compactions, MayRemove = _ => true };
+    public CommitLogTests() => _replica = new Replica(_store) { HasSpaceForHistory = () => Room != DiskCapacity.Compactions, MayRemove = _ => true };
 
     public void Dispose()
     {
@@ -60,17 +60,17 @@ public sealed class CommitLogTests : IDisposable
     {
         var records = new ShownRecords(_replica);
         using var log = CommitLog.Open(records, _replica, new CommitLogOptions { InitialRanges = RangeMap.SplitAt([]) }, NullLogger.Instance);
-        Assert.Equal((1, 1), (records.Durable, records.ShownIndex));
+        Assert.Equal((1, 1), (records.Durable, records.PublishedIndex));
         await log.Append(Puts(1));
-        Assert.Equal((2, 2), (records.Durable, records.ShownIndex));
+        Assert.Equal((2, 2), (records.Durable, records.PublishedIndex));
         _store.IsFull = true;
         var waiting = log.Append(Puts(1));
         Assert.True(SpinWait.SpinUntil(() => _store.Refusals > 0, TimeSpan.FromSeconds(60)), "the store was not asked");
         Assert.Equal(3, records.Durable);
-        Assert.Equal((2, 2), (_replica.State.AppliedIndex, records.ShownIndex));
+        Assert.Equal((2, 2), (_replica.State.AppliedIndex, records.PublishedIndex));
         _store.IsFull = false;
         await waiting;
-        Assert.Equal(3, records.ShownIndex);
+        Assert.Equal(3, records.PublishedIndex);
         Assert.False(records.WasAhead);
     }
 
@@ -206,16 +206,16 @@ public sealed class CommitLogTests : IDisposable
     {
         using var log = Open(new FaultyFiles((_, _) => false));
         await log.Append(Puts(3));
-        _room = DiskRoom.Compactions;
+        _room = DiskCapacity.Compactions;
         Assert.Equal(EtcdError.NoSpace, (await Assert.ThrowsAsync<EtcdException>(() => log.Append(Puts(1)))).Error);
         await log.Compact(3, Caller.Server);
         Assert.Equal(3, _replica.State.CompactedRevision);
 
         // Who wants a deletion is not asked here for its size: puts are refused before they come this far.
-        _room = DiskRoom.Deletions;
+        _room = DiskCapacity.Deletions;
         Assert.NotNull(log.Shortage);
         Assert.Equal(AppendOutcome.Committed, await log.Append(Puts(1)));
-        _room = DiskRoom.Writes;
+        _room = DiskCapacity.Writes;
         Assert.Null(log.Shortage);
     }
 
@@ -295,7 +295,7 @@ public sealed class CommitLogTests : IDisposable
         using var log = Open(new FaultyFiles((_, _) => false));
         await log.Append(Puts(1));
         var before = Puts(1, prefix: "before");
-        await log.ChangeAuth(auth => AuthRules.Decide(auth, Caller.Nobody, new AuthRoleAddRequest { Name = "r" }, ByteString.Empty));
+        await log.ChangeAuth(auth => AuthRules.Evaluate(auth, Caller.Anonymous, new AuthRoleAddRequest { Name = "r" }, ByteString.Empty));
         Assert.Equal(AppendOutcome.Refused, await log.Append(before));
         Assert.Equal(AppendOutcome.Committed, await log.Append(Puts(1, prefix: "before")));
     }
@@ -305,15 +305,15 @@ public sealed class CommitLogTests : IDisposable
     {
         var log = Open(new FaultyFiles((_, _) => false));
         var changes = Enumerable.Range(0, 50).Select(i => log.ChangeAuth(
-            auth => AuthRules.Decide(auth, Caller.Nobody, new AuthUserAddRequest { Name = $"u{i % 40}" }, ByteString.CopyFromUtf8("hash")))).ToList();
+            auth => AuthRules.Evaluate(auth, Caller.Anonymous, new AuthUserAddRequest { Name = $"u{i % 40}" }, ByteString.CopyFromUtf8("hash")))).ToList();
         foreach (var (change, i) in changes.Select((change, i) => (change, i)))
         {
             var error = (await Record.ExceptionAsync(() => change) as EtcdException)?.Error;
             Assert.Equal(i < 40 ? null : EtcdError.UserExists, error);
         }
 
-        await log.ChangeAuth(auth => AuthRules.Decide(auth, Caller.Nobody, new AuthUserDeleteRequest { Name = "u7" }, ByteString.Empty));
-        await log.ChangeAuth(auth => AuthRules.Decide(auth, Caller.Nobody, new AuthDisableRequest(), ByteString.Empty));
+        await log.ChangeAuth(auth => AuthRules.Evaluate(auth, Caller.Anonymous, new AuthUserDeleteRequest { Name = "u7" }, ByteString.Empty));
+        await log.ChangeAuth(auth => AuthRules.Evaluate(auth, Caller.Anonymous, new AuthDisableRequest(), ByteString.Empty));
         Assert.Equal((42UL, 39), (_replica.State.Auth.Revision, _replica.State.Auth.Users.Count));
         log.Dispose();
 
@@ -338,10 +338,10 @@ public sealed class CommitLogTests : IDisposable
                 new AuthUserGrantRoleRequest { User = "root", Role = "root" }, new AuthEnableRequest(),
             ])
         {
-            await log.ChangeAuth(auth => AuthRules.Decide(auth, Caller.Nobody, request, ByteString.Empty));
+            await log.ChangeAuth(auth => AuthRules.Evaluate(auth, Caller.Anonymous, request, ByteString.Empty));
         }
 
-        Assert.Equal(EtcdError.UserEmpty, (await Assert.ThrowsAsync<EtcdException>(() => log.Compact(2, Caller.Nobody))).Error);
+        Assert.Equal(EtcdError.UserEmpty, (await Assert.ThrowsAsync<EtcdException>(() => log.Compact(2, Caller.Anonymous))).Error);
         Assert.Equal(EtcdError.PermissionDenied, (await Assert.ThrowsAsync<EtcdException>(() => log.Compact(2, Caller.Of("ann")))).Error);
         Assert.Equal(EtcdError.PermissionDenied, (await Assert.ThrowsAsync<EtcdException>(() => log.SetPeerUrls(new PeerUrlsRecord([]), Caller.Of("ann")))).Error);
         Assert.Equal(-1, _replica.State.CompactedRevision);
@@ -360,7 +360,7 @@ public sealed class CommitLogTests : IDisposable
         Assert.Equal(first + 1, again.Term);
     }
 
-    private DiskRoom Room => _replica.State.Revision >= _fullFrom ? DiskRoom.Compactions : _room;
+    private DiskCapacity Room => _replica.State.Revision >= _fullFrom ? DiskCapacity.Compactions : _room;
 
     private SegmentLogOptions Options => new() { Directory = _directory.Path, SegmentBytes = 16 << 10, MaxRecordBytes = 8 << 10 };
 

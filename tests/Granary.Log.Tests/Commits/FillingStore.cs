@@ -20,7 +20,7 @@ internal sealed class FillingStore : IStore
 
     public long UnflushedBytes => _store.UnflushedBytes;
 
-    public StoreFigures Figures => _store.Figures;
+    public StoreStatistics Statistics => _store.Statistics;
 
     public IStoreBatch CreateBatch() => _store.CreateBatch();
 

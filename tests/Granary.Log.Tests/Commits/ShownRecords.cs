@@ -15,14 +15,14 @@ internal sealed class ShownRecords(Replica replica) : IRecordLog
 
     public long Durable => Volatile.Read(ref _durable);
 
-    public long ShownIndex => Volatile.Read(ref _shown);
+    public long PublishedIndex => Volatile.Read(ref _shown);
 
     /// <summary>Whether others were ever allowed to show what could not be seen here.</summary>
     public bool WasAhead { get; private set; }
 
     public int MaxRecordBytes => _records.MaxRecordBytes;
 
-    public bool HasRoomFor(int maxBytes) => true;
+    public bool HasSpaceFor(int maxBytes) => true;
 
     public IBufferWriter<byte> BeginRecord(int maxBytes) => _records.BeginRecord(maxBytes);
 
@@ -30,7 +30,7 @@ internal sealed class ShownRecords(Replica replica) : IRecordLog
 
     public void Flush() => Volatile.Write(ref _durable, _last);
 
-    public void Shown()
+    public void MarkPublished()
     {
         WasAhead |= replica.State.AppliedIndex < _durable;
         Volatile.Write(ref _shown, _durable);

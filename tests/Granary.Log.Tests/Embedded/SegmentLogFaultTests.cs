@@ -24,13 +24,13 @@ public sealed class SegmentLogFaultTests : IDisposable
             log.Stage(Payload.Of(3000, 2));
 
             Assert.Throws<LogFullException>(() => log.Log.BeginRecord(3000));
-            Assert.False(log.Log.HasRoomFor(3000));
+            Assert.False(log.Log.HasSpaceFor(3000));
             Assert.Equal(3, log.Stage(Payload.Of(500, 3)));
             log.Log.Flush();
             Assert.Equal(3, log.Log.LastIndex);
 
             _failing = false;
-            WaitFor(() => log.Log.HasRoomFor(3000));
+            WaitFor(() => log.Log.HasSpaceFor(3000));
             Assert.Equal(4, log.Append(Payload.Of(3000, 4)));
         }
 
@@ -84,7 +84,7 @@ public sealed class SegmentLogFaultTests : IDisposable
             Assert.Throws<LogFailedException>(() => log.Log.BeginRecord(1));
             Assert.Throws<LogFailedException>(() => log.Log.Recycle(0));
             Assert.Throws<LogFailedException>(log.Log.Close);
-            Assert.False(log.Log.HasRoomFor(1));
+            Assert.False(log.Log.HasSpaceFor(1));
             Assert.Equal(1, log.Log.LastIndex);
         }
 

@@ -39,12 +39,12 @@ public sealed class BaseSnapshotTests : IDisposable
         // Nobody writes any more.
         await server.Stop(Stop);
         var last = await Scalar("SELECT max(index) FROM granary.log");
-        PostgresStart.Seed(database, at, anew: false, NullLogger.Instance, Stop);
+        PostgresStart.Seed(database, at, fromScratch: false, NullLogger.Instance, Stop);
         Assert.Equal(leftAt, StateOf(at).AppliedIndex);
         Assert.Equal(last, CaughtUp(at));
 
-        Assert.Throws<PostgresBehindException>(() => CaughtUp(before));
-        PostgresStart.Seed(database, before, anew: true, NullLogger.Instance, Stop);
+        Assert.Throws<ReplicaTooOldException>(() => CaughtUp(before));
+        PostgresStart.Seed(database, before, fromScratch: true, NullLogger.Instance, Stop);
         Assert.Equal(last, CaughtUp(before));
 
         // A store that has the next snapshot behind a record, and nothing behind that.
@@ -53,7 +53,7 @@ public sealed class BaseSnapshotTests : IDisposable
             await PutUntil(async () => await Scalar("SELECT coalesce(max(index), 0) FROM granary.snapshot") > index);
             var store = new RocksStore(new RocksStoreOptions { Directory = Path.Combine(_directory, $"{_stores.Count}"), MemoryBytes = 12 << 20 });
             _stores.Add(store);
-            PostgresStart.Seed(database, store, anew: false, NullLogger.Instance, Stop);
+            PostgresStart.Seed(database, store, fromScratch: false, NullLogger.Instance, Stop);
             return store;
         }
 

@@ -112,7 +112,7 @@ internal sealed class NativeRoots
         Look(codecs.TryGetDeepCopier(type));
 
         // What is inside may be sent by itself, or as an object.
-        foreach (var piece in Pieces(type).Concat(Companions(type)))
+        foreach (var piece in Chunks(type).Concat(Companions(type)))
         {
             Send(piece);
         }
@@ -241,7 +241,7 @@ internal sealed class NativeRoots
         || (face.IsGenericType && face.GetGenericTypeDefinition() == typeof(IActivator<>)));
 
     /// <summary>A type and all that its name is made of.</summary>
-    private static IEnumerable<Type> Pieces(Type type) => [type, .. (type.HasElementType ? [type.GetElementType()!] : type.GenericTypeArguments).SelectMany(Pieces)];
+    private static IEnumerable<Type> Chunks(Type type) => [type, .. (type.HasElementType ? [type.GetElementType()!] : type.GenericTypeArguments).SelectMany(Chunks)];
 
     private static string Shape(Type type) =>
         type.IsConstructedGenericType ? $"{type.GetGenericTypeDefinition()}<{string.Join(',', type.GenericTypeArguments.Select(static part => part.IsValueType ? Shape(part) : "class"))}>"

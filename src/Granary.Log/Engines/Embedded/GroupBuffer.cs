@@ -31,10 +31,10 @@ internal sealed class GroupBuffer : IBufferWriter<byte>
 
     public int Records { get; private set; }
 
-    /// <summary>Starts a group that may use <paramref name="room"/> bytes of a segment.</summary>
-    public void BeginGroup(SpareSegment? spare, long room)
+    /// <summary>Starts a group that may use <paramref name="space"/> bytes of a segment.</summary>
+    public void BeginGroup(SpareSegment? spare, long space)
     {
-        _groups.Add(new StagedGroup(spare, _end, room));
+        _groups.Add(new StagedGroup(spare, _end, space));
         Reserve(_end, GroupHeader.Bytes);
         _end += GroupHeader.Bytes;
     }

@@ -57,8 +57,8 @@ internal readonly record struct GroupHeader(uint BodyCrc, long FirstIndex, int B
         BinaryPrimitives.WriteUInt32LittleEndian(group, Crc32C.Continue(seed, group[BodyCrcOffset..Bytes]));
     }
 
-    /// <summary>Reads a header of the log with this <paramref name="seed"/>, of a group that fits into <paramref name="room"/>.</summary>
-    public static bool TryRead(ReadOnlySpan<byte> bytes, uint seed, long room, out GroupHeader header)
+    /// <summary>Reads a header of the log with this <paramref name="seed"/>, of a group that fits into <paramref name="space"/>.</summary>
+    public static bool TryRead(ReadOnlySpan<byte> bytes, uint seed, long space, out GroupHeader header)
     {
         header = new GroupHeader(
             BinaryPrimitives.ReadUInt32LittleEndian(bytes[BodyCrcOffset..]),
@@ -67,7 +67,7 @@ internal readonly record struct GroupHeader(uint BodyCrc, long FirstIndex, int B
             BinaryPrimitives.ReadInt32LittleEndian(bytes[RecordsOffset..]));
         return header.FirstIndex > 0
             && header.BodyBytes >= 0
-            && header.GroupBytes <= room
+            && header.GroupBytes <= space
             && header.Records >= 0
             && (long)header.Records * RecordLengthBytes <= header.BodyBytes
             && BinaryPrimitives.ReadUInt32LittleEndian(bytes) == Crc32C.Continue(seed, bytes[BodyCrcOffset..Bytes]);

@@ -90,10 +90,10 @@ public sealed partial class SegmentLog : IRecordLog
     public int MaxRecordBytes => _options.MaxRecordBytes;
 
     /// <summary>Whether <see cref="BeginRecord"/> would find space now. Lets a caller reject a write without an exception.</summary>
-    public bool HasRoomFor(int maxBytes)
+    public bool HasSpaceFor(int maxBytes)
     {
         RequireRecordSize(maxBytes);
-        return _failure is null && !_disposed && (StagedHasRoomFor(maxBytes) || _spares.CanTake);
+        return _failure is null && !_disposed && (StagedHasSpaceFor(maxBytes) || _spares.CanTake);
     }
 
     /// <summary>
@@ -109,13 +109,13 @@ public sealed partial class SegmentLog : IRecordLog
         RequireUsable();
         RequireNoOpenRecord();
         RequireRecordSize(maxBytes);
-        if (!StagedHasRoomFor(maxBytes))
+        if (!StagedHasSpaceFor(maxBytes))
         {
-            _buffer.BeginGroup(_spares.Take(), SegmentLogOptions.RoomInEmptySegment(_options.SegmentBytes));
+            _buffer.BeginGroup(_spares.Take(), SegmentLogOptions.SpaceInEmptySegment(_options.SegmentBytes));
         }
         else if (_buffer.LastGroup is null)
         {
-            _buffer.BeginGroup(null, RoomInCurrent);
+            _buffer.BeginGroup(null, SpaceInCurrent);
         }
 
         _buffer.BeginRecord(maxBytes);
@@ -265,12 +265,12 @@ public sealed partial class SegmentLog : IRecordLog
     }
 
     // Space is always reserved for the clean shutdown marker.
-    private long RoomInCurrent => CurrentBytes - _tailOffset - GroupHeader.Bytes;
+    private long SpaceInCurrent => CurrentBytes - _tailOffset - GroupHeader.Bytes;
 
-    private bool StagedHasRoomFor(int maxBytes) =>
+    private bool StagedHasSpaceFor(int maxBytes) =>
         _buffer.LastGroup is { } group
-            ? group.HasRoomFor(maxBytes)
-            : GroupHeader.BytesOfGroup(GroupHeader.RecordBytes(maxBytes)) <= RoomInCurrent;
+            ? group.HasSpaceFor(maxBytes)
+            : GroupHeader.BytesOfGroup(GroupHeader.RecordBytes(maxBytes)) <= SpaceInCurrent;
 
     private void Append(ReadOnlySpan<byte> group, int records)
     {

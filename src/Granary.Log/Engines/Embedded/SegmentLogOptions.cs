@@ -51,14 +51,14 @@ public sealed record SegmentLogOptions
             nameof(MaxSpareSegments),
             $"must be {nameof(SpareSegments)} to 1024, but is {MaxSpareSegments}");
         Require(
-            MaxRecordBytes >= 1 && GroupHeader.BytesOfGroup(GroupHeader.RecordBytes(MaxRecordBytes)) <= RoomInEmptySegment(SegmentBytes),
+            MaxRecordBytes >= 1 && GroupHeader.BytesOfGroup(GroupHeader.RecordBytes(MaxRecordBytes)) <= SpaceInEmptySegment(SegmentBytes),
             nameof(MaxRecordBytes),
             $"must be at least 1 and leave space for the headers in a segment of {SegmentBytes} bytes, but is {MaxRecordBytes}");
         Require(SpareRetryInterval > TimeSpan.Zero, nameof(SpareRetryInterval), $"must be positive, but is {SpareRetryInterval}");
     }
 
     /// <summary>The space available to groups. A segment always reserves space for the clean shutdown marker.</summary>
-    internal static long RoomInEmptySegment(long segmentBytes) => segmentBytes - SegmentHeader.Bytes - GroupHeader.Bytes;
+    internal static long SpaceInEmptySegment(long segmentBytes) => segmentBytes - SegmentHeader.Bytes - GroupHeader.Bytes;
 
     private static void Require(bool holds, string setting, string rule)
     {

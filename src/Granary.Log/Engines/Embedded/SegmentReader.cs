@@ -21,9 +21,9 @@ internal sealed class SegmentReader(ILogFile file, SegmentFile segment, uint see
     {
         header = default;
         body = default;
-        var room = segment.Bytes - offset;
-        if (room < GroupHeader.Bytes
-            || !GroupHeader.TryRead(At(offset, GroupHeader.Bytes), seed, room, out header)
+        var space = segment.Bytes - offset;
+        if (space < GroupHeader.Bytes
+            || !GroupHeader.TryRead(At(offset, GroupHeader.Bytes), seed, space, out header)
             || header.FirstIndex != firstIndex)
         {
             return false;

@@ -1,7 +1,7 @@
 namespace Granary.Log.Engines.Embedded;
 
 /// <summary>Records that wait in the <see cref="GroupBuffer"/> for the next flush and go into one segment.</summary>
-internal sealed class StagedGroup(SpareSegment? spare, int start, long room)
+internal sealed class StagedGroup(SpareSegment? spare, int start, long space)
 {
     /// <summary>The segment that this group opens; null when it goes into the current one.</summary>
     public SpareSegment? Spare { get; } = spare;
@@ -13,6 +13,6 @@ internal sealed class StagedGroup(SpareSegment? spare, int start, long room)
 
     public int BodyBytes { get; set; }
 
-    public bool HasRoomFor(int payloadBytes) =>
-        GroupHeader.BytesOfGroup(BodyBytes + GroupHeader.RecordBytes(payloadBytes)) <= room;
+    public bool HasSpaceFor(int payloadBytes) =>
+        GroupHeader.BytesOfGroup(BodyBytes + GroupHeader.RecordBytes(payloadBytes)) <= space;
 }

@@ -10,7 +10,7 @@ public sealed class MemoryRecordLog : IRecordLog
 
     public int MaxRecordBytes => int.MaxValue;
 
-    public bool HasRoomFor(int maxBytes) => true;
+    public bool HasSpaceFor(int maxBytes) => true;
 
     public IBufferWriter<byte> BeginRecord(int maxBytes)
     {

@@ -15,7 +15,7 @@ internal sealed partial class BaseSnapshots : IDisposable
     private static readonly TimeSpan CheckInterval = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan BusyInterval = TimeSpan.FromSeconds(3);
     private static readonly TimeSpan RetryInterval = TimeSpan.FromSeconds(30);
-    private static readonly TimeSpan LeaderPatience = TimeSpan.FromMinutes(2);
+    private static readonly TimeSpan LeaderTimeout = TimeSpan.FromMinutes(2);
 
     private readonly PostgresDatabase _database;
     private readonly Replica _replica;
@@ -88,7 +88,7 @@ internal sealed partial class BaseSnapshots : IDisposable
 
     // A replica that is known to differ from the others must not become a base snapshot.
     private bool IsLeftToOthers() =>
-        (_duty.IsFollowed && BootClock.Instance.GetElapsedTime(_dueSince!.Value) < LeaderPatience)
+        (_duty.IsFollowed && BootClock.Instance.GetElapsedTime(_dueSince!.Value) < LeaderTimeout)
         || _replica.State.Alarms.Any(alarm => alarm.Alarm == AlarmType.Corrupt && alarm.MemberID == _duty.MemberId);
 
     /// <summary>Writes a snapshot if one is due, and reclaims space; returns false if another member is doing so.</summary>
@@ -116,7 +116,7 @@ internal sealed partial class BaseSnapshots : IDisposable
     private void Ask(PostgresSession session)
     {
         var seen = _duty.SeenBytes;
-        _behind = (PostgresSnapshots.BytesBehind(session, _database, _stopping.Token), seen);
+        _behind = (PostgresSnapshots.BytesSinceNewest(session, _database, _stopping.Token), seen);
     }
 
     private void Make(PostgresSession session, SnapshotWriter writer)

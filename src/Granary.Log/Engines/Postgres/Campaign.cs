@@ -23,7 +23,7 @@ internal sealed partial class Campaign(
     // The row as of the leader's last heartbeat, and when this process first saw it.
     private LeadershipRow? _seen;
     private long _seenAt;
-    private long _toldLeaderId;
+    private long _loggedLeaderId;
 
     /// <summary>Waits until leadership is vacant, then starts a new term.</summary>
     /// <returns>The row of the new term, and the timestamp at which the takeover was sent.</returns>
@@ -73,15 +73,15 @@ internal sealed partial class Campaign(
         }
 
         follow(session, row);
-        if (_toldLeaderId != row.LeaderId && !row.IsReleased)
+        if (_loggedLeaderId != row.LeaderId && !row.IsReleased)
         {
-            _toldLeaderId = row.LeaderId;
+            _loggedLeaderId = row.LeaderId;
             Log.Follows(logger, row.Holder, row.Term);
         }
 
         var sentAt = clock.GetTimestamp();
         var isFree = seen.IsReleased && (seen.Successor == 0 || seen.Successor == candidate.MemberId);
-        return (isFree || clock.GetElapsedTime(_seenAt, sentAt) > Patience(row)) && seen.TakeOver(session, database, options.LeaseTime, candidate) is { } taken
+        return (isFree || clock.GetElapsedTime(_seenAt, sentAt) > WaitTimeout(row)) && seen.TakeOver(session, database, options.LeaseTime, candidate) is { } taken
             ? (taken, sentAt)
             : null;
     }
@@ -89,11 +89,11 @@ internal sealed partial class Campaign(
     // Until the next heartbeat is due or the leader's lease runs out, whichever comes first.
     private TimeSpan Pause()
     {
-        var left = _seen is null ? options.HeartbeatInterval : Patience(_seen) - clock.GetElapsedTime(_seenAt) + Instant;
+        var left = _seen is null ? options.HeartbeatInterval : WaitTimeout(_seen) - clock.GetElapsedTime(_seenAt) + Instant;
         return left > Instant && left < options.HeartbeatInterval ? left : options.HeartbeatInterval;
     }
 
-    private TimeSpan Patience(LeadershipRow row) => row.LeaseTime > options.LeaseTime ? row.LeaseTime : options.LeaseTime;
+    private TimeSpan WaitTimeout(LeadershipRow row) => row.LeaseTime > options.LeaseTime ? row.LeaseTime : options.LeaseTime;
 
     private static partial class Log
     {

@@ -14,17 +14,17 @@ namespace Granary.Log.Engines.Postgres;
 /// <param name="heartbeat">The leader's heartbeat interval.</param>
 internal sealed class Following(PostgresDatabase database, Replica replica, Follower follower, KnownLeader known, TimeSpan heartbeat)
 {
-    private static readonly TimeSpan TidyingAtATime = TimeSpan.FromMilliseconds(10);
+    private static readonly TimeSpan CleanupTimeSlice = TimeSpan.FromMilliseconds(10);
 
     // The number of leadership polls per check that this process is still a member.
-    private const int LooksPerMemberCheck = 5;
+    private const int PollsPerMemberCheck = 5;
 
     private readonly LastTime _taken = new();
 
     // The values last seen in the leadership row.
     private long _leaderId;
     private long _beats;
-    private int _looks;
+    private int _polls;
     private volatile bool _isLearner;
 
     /// <summary>Whether this process was a learner at the last check.</summary>
@@ -35,7 +35,7 @@ internal sealed class Following(PostgresDatabase database, Replica replica, Foll
     /// </summary>
     public void Look(PostgresSession session, LeadershipRow row, Candidate candidate)
     {
-        var isFirstLook = _leaderId == 0;
+        var isFirstPoll = _leaderId == 0;
         var isAnother = row.LeaderId != _leaderId;
         if (isAnother)
         {
@@ -46,33 +46,33 @@ internal sealed class Following(PostgresDatabase database, Replica replica, Foll
 
         if (row.IsReleased || row.Term == 0)
         {
-            known.Heard.Forget();
+            known.LastHeartbeat.Forget();
         }
-        else if (!isFirstLook && (isAnother || row.Beats != _beats))
+        else if (!isFirstPoll && (isAnother || row.Beats != _beats))
         {
             // The first poll is no heartbeat: the row may be from a dead leader, including an earlier run of this member.
-            known.Heard.Note();
+            known.LastHeartbeat.Note();
         }
 
         _beats = row.Beats;
-        if (isAnother || ++_looks % LooksPerMemberCheck == 0)
+        if (isAnother || ++_polls % PollsPerMemberCheck == 0)
         {
             _isLearner = PostgresMembers.Self(session, database, candidate).IsLearner;
         }
 
         // Records that the leader sends may be ahead of the row, and may arrive during this poll. Records of another leader cannot be ahead, so in
         // that case check that the log continues from the replica's last record.
-        if (row.LastToShow > follower.AppliedIndex && !IsTaking)
+        if (row.LastPublishable > follower.AppliedIndex && !IsTaking)
         {
-            PostgresStart.Read(session, database, follower, after => Math.Max(row.LastToShow, after));
+            PostgresStart.Read(session, database, follower, after => Math.Max(row.LastPublishable, after));
         }
         else if (row.LastIndex <= follower.AppliedIndex && row.LeaderId != (long)replica.State.LeaderId)
         {
             PostgresStart.Read(session, database, follower, _ => row.LastIndex);
         }
 
-        follower.Tidy();
-        known.TellChanged();
+        follower.CleanUp();
+        known.NotifyChanged();
     }
 
     /// <summary>Applies records that the leader has sent.</summary>
@@ -91,10 +91,10 @@ internal sealed class Following(PostgresDatabase database, Replica replica, Foll
 
         var now = BootClock.Instance.GetTimestamp();
         _taken.Note();
-        known.Heard.Note();
+        known.LastHeartbeat.Note();
 
         // Limit the cleanup time, so that records that arrive in the meantime are not delayed.
-        while (follower.Tidy() && BootClock.Instance.GetElapsedTime(now) < TidyingAtATime)
+        while (follower.CleanUp() && BootClock.Instance.GetElapsedTime(now) < CleanupTimeSlice)
         {
         }
 
@@ -106,7 +106,7 @@ internal sealed class Following(PostgresDatabase database, Replica replica, Foll
     {
         _leaderId = leadership.LeaderId;
         known.Begin(leadership.Term, leadership.LeaderId, memberId, "", isOwn: true);
-        known.TellChanged();
+        known.NotifyChanged();
     }
 
     /// <summary>Records that no leader is known.</summary>

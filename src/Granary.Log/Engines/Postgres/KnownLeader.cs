@@ -16,7 +16,7 @@ internal sealed class KnownLeader : IDisposable
     public Leader Leader => _leader;
 
     /// <summary>The time of the leader's last heartbeat.</summary>
-    public LastTime Heard { get; } = new();
+    public LastTime LastHeartbeat { get; } = new();
 
     /// <summary>Completes at the next change. A caller that reads this before it reads the leader misses no change.</summary>
     public Task NextChange => _changed.Task;
@@ -34,14 +34,14 @@ internal sealed class KnownLeader : IDisposable
     /// <summary>Ends the term, and cancels the calls that wait for its leader.</summary>
     public void End()
     {
-        Heard.Forget();
+        LastHeartbeat.Forget();
         _leader = _leader with { IsOwn = false };
         _ = _over?.CancelAsync();
-        TellChanged();
+        NotifyChanged();
     }
 
     /// <summary>
-    /// Starts a term after the previous one has ended. Waiters are notified by <see cref="TellChanged"/> once everything else is ready.
+    /// Starts a term after the previous one has ended. Waiters are notified by <see cref="NotifyChanged"/> once everything else is ready.
     /// </summary>
     /// <param name="term">The number of the term.</param>
     /// <param name="leaderId">An ID unique to this leader.</param>
@@ -55,7 +55,7 @@ internal sealed class KnownLeader : IDisposable
     }
 
     /// <summary>Wakes the waiters, so that they check again.</summary>
-    public void TellChanged()
+    public void NotifyChanged()
     {
         var changed = _changed;
         _changed = NewChange();

@@ -13,9 +13,9 @@ namespace Granary.Log.Engines.Postgres;
 /// <param name="IsReleased">Whether the leader has resigned.</param>
 /// <param name="Successor">The member that should take over from a leader that has resigned; 0 for any.</param>
 /// <param name="LastIndex">The last record of the log.</param>
-/// <param name="ShownIndex">The last record that the leader is known to have published.</param>
+/// <param name="PublishedIndex">The last record that the leader is known to have published.</param>
 public sealed record LeadershipRow(
-    long Term, long LeaderId, string Holder, ulong MemberId, string Silo, long Beats, TimeSpan LeaseTime, bool IsReleased, ulong Successor, long LastIndex, long ShownIndex)
+    long Term, long LeaderId, string Holder, ulong MemberId, string Silo, long Beats, TimeSpan LeaseTime, bool IsReleased, ulong Successor, long LastIndex, long PublishedIndex)
 {
     private const string Columns = "term, leader_id, holder, member_id, silo, beats, lease_milliseconds, is_released, successor, shown_index";
 
@@ -23,7 +23,7 @@ public sealed record LeadershipRow(
     /// The last record that followers may publish, even while there is no leader. Later records may not be durable everywhere, and may be lost if the database
     /// fails over to another machine.
     /// </summary>
-    public long LastToShow => Math.Min(ShownIndex, LastIndex);
+    public long LastPublishable => Math.Min(PublishedIndex, LastIndex);
 
     internal static LeadershipRow Read(PostgresSession session, PostgresDatabase database) =>
         session.Sql($"SELECT {Columns}, {LastIndexOf(database)} FROM {database.Leadership}").Rows(static row => new LeadershipRow(
@@ -36,7 +36,7 @@ public sealed record LeadershipRow(
             TimeSpan.FromMilliseconds(row.GetInt64(6)),
             row.GetBoolean(7),
             (ulong)row.GetInt64(8),
-            ShownIndex: row.GetInt64(9),
+            PublishedIndex: row.GetInt64(9),
             LastIndex: row.GetInt64(10))).SingleOrDefault() ?? throw new PostgresUnusableException("the leadership table is empty: it was modified outside Granary");
 
     /// <summary>The SQL expression for the index of the log's last record.</summary>

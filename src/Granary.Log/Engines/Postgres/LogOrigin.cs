@@ -12,7 +12,7 @@ namespace Granary.Log.Engines.Postgres;
 /// </summary>
 internal static partial class LogOrigin
 {
-    private const int WaitsPerNote = 20;
+    private const int WaitsPerMessage = 20;
 
     private static readonly TimeSpan WaitInterval = TimeSpan.FromMilliseconds(500);
 
@@ -26,14 +26,14 @@ internal static partial class LogOrigin
     /// <param name="session">The session.</param>
     /// <param name="database">The database that holds the log.</param>
     /// <param name="id">The replica's origin ID; 0 for an empty replica.</param>
-    /// <exception cref="PostgresBehindException">The replica is empty, but the log does not start from an empty store.</exception>
+    /// <exception cref="ReplicaTooOldException">The replica is empty, but the log does not start from an empty store.</exception>
     /// <exception cref="PostgresUnusableException">The replica is not empty, and is not the log's origin.</exception>
     public static void Check(PostgresSession session, PostgresDatabase database, ulong id)
     {
         if (Find(session, database) is var origin && origin != id)
         {
             throw id == 0
-                ? new PostgresBehindException($"The log in {database.Place} starts from restored or imported data, which this replica does not contain.")
+                ? new ReplicaTooOldException($"The log in {database.Place} starts from restored or imported data, which this replica does not contain.")
                 : new PostgresUnusableException($"the log in {database.Place} does not start from this replica's initial data: the database has lost that data, or is a different database");
         }
     }
@@ -63,7 +63,7 @@ internal static partial class LogOrigin
                 return;
             }
 
-            if (waits % WaitsPerNote == 0)
+            if (waits % WaitsPerMessage == 0)
             {
                 Log.Waits(logger, database.Place);
             }

@@ -6,7 +6,7 @@ namespace Granary.Log.Engines.Postgres;
 
 /// <summary>
 /// This process's term as the leader. It holds the term in the leadership row and sends heartbeats, each of which extends the leader lease.
-/// <c>LeaderProof</c> explains why the lease is safe.
+/// <c>LeaderLease</c> explains why the lease is safe.
 /// </summary>
 public sealed partial class PostgresLeadership : IDisposable
 {
@@ -22,12 +22,12 @@ public sealed partial class PostgresLeadership : IDisposable
     private readonly TimeProvider _clock;
     private readonly ILogger _logger;
     private readonly CancellationTokenSource _lost = new();
-    private readonly LeaderProof _proof;
+    private readonly LeaderLease _lease;
     private readonly ManualResetEventSlim _stopping = new();
     private readonly ManualResetEventSlim _isBeatDue = new();
     private readonly Thread _thread;
     private readonly Lock _lock = new();
-    private long _shownIndex;
+    private long _publishedIndex;
     private volatile string? _lostReason;
     private volatile bool _isDeposed;
     private bool _isDisposed;
@@ -41,8 +41,8 @@ public sealed partial class PostgresLeadership : IDisposable
         Term = row.Term;
         LeaderId = row.LeaderId;
         LastIndex = row.LastIndex;
-        _proof = new LeaderProof(options.LeaseTime, options.ProofTimeout, clock, _lost.Token);
-        _proof.Extend(sentAt);
+        _lease = new LeaderLease(options.LeaseTime, options.RequestTimeout, clock, _lost.Token);
+        _lease.Extend(sentAt);
         _acknowledged.Note();
         Log.Leads(logger, database.Place, Term, LastIndex);
         _thread = new Thread(Beat) { IsBackground = true, Name = "granary leadership", Priority = ThreadPriority.AboveNormal };
@@ -71,7 +71,7 @@ public sealed partial class PostgresLeadership : IDisposable
     public ulong Successor { get; set; }
 
     /// <summary>Whether the leader lease is valid now.</summary>
-    public bool IsProved => _proof.Holds;
+    public bool HasLease => _lease.Holds;
 
     /// <summary>Whether the database has acknowledged a recent heartbeat.</summary>
     internal bool IsDatabaseResponsive => _acknowledged.IsWithin(ResponsiveWithin + _options.HeartbeatInterval);
@@ -100,15 +100,15 @@ public sealed partial class PostgresLeadership : IDisposable
 
     /// <summary>Returns once this process is confirmed to have been the leader at some point after the call started.</summary>
     /// <exception cref="EtcdException">Leadership was lost, or could not be confirmed in time.</exception>
-    public ValueTask Prove(CancellationToken cancellationToken) => _proof.Wait(cancellationToken);
+    public ValueTask ConfirmLeadership(CancellationToken cancellationToken) => _lease.Wait(cancellationToken);
 
     /// <summary>
     /// Records the last published index, which the next heartbeat stores. The first records of a term trigger a heartbeat immediately,
     /// because the followers are waiting for them.
     /// </summary>
-    public void Shown(long index)
+    public void MarkPublished(long index)
     {
-        if (Interlocked.Exchange(ref _shownIndex, index) <= LastIndex)
+        if (Interlocked.Exchange(ref _publishedIndex, index) <= LastIndex)
         {
             _isBeatDue.Set();
         }
@@ -148,7 +148,7 @@ public sealed partial class PostgresLeadership : IDisposable
 
         _stopping.Set();
         _thread.Join();
-        _proof.End();
+        _lease.End();
         if (_lostReason is null && IsDatabaseResponsive)
         {
             try
@@ -156,7 +156,7 @@ public sealed partial class PostgresLeadership : IDisposable
                 using var session = _database.Connect();
                 session.Sql(
                     $"UPDATE {_database.Leadership} SET is_released = true, successor = $3, shown_index = greatest(shown_index, $4), beats = beats + 1 WHERE term = $1 AND leader_id = $2",
-                    [Term, LeaderId, (long)Successor, Interlocked.Read(ref _shownIndex)]).Execute();
+                    [Term, LeaderId, (long)Successor, Interlocked.Read(ref _publishedIndex)]).Execute();
             }
             catch (Exception exception) when (PostgresErrors.IsTransient(exception) || exception is NpgsqlException or PostgresUnusableException)
             {
@@ -173,7 +173,7 @@ public sealed partial class PostgresLeadership : IDisposable
     internal PostgresStatement Heartbeat(PostgresSession session)
     {
         var sql = $"UPDATE {_database.Leadership} SET beats = beats + 1, shown_index = greatest(shown_index, $3) WHERE term = $1 AND leader_id = $2 AND {_database.HasMember(_database.Leadership)}";
-        return session.Sql(sql, [Term, LeaderId, Interlocked.Read(ref _shownIndex)]) with { IsFrequent = true };
+        return session.Sql(sql, [Term, LeaderId, Interlocked.Read(ref _publishedIndex)]) with { IsFrequent = true };
     }
 
     private void Beat()
@@ -194,7 +194,7 @@ public sealed partial class PostgresLeadership : IDisposable
                     break;
                 }
 
-                _proof.Extend(sentAt);
+                _lease.Extend(sentAt);
                 _acknowledged.Note();
                 if (isCutOff)
                 {

@@ -13,7 +13,7 @@ public static class PostgresLogReader
     /// <param name="leaderId">The leader that wrote it.</param>
     /// <param name="through">The last one to be read.</param>
     /// <param name="replay">Receives the records.</param>
-    /// <exception cref="PostgresBehindException">The next record is no longer retained.</exception>
+    /// <exception cref="ReplicaTooOldException">The next record is no longer retained.</exception>
     /// <exception cref="PostgresUnusableException">Records are missing, or the caller's last record differs from the log's.</exception>
     public static void Replay(PostgresSession session, PostgresDatabase database, long after, ulong leaderId, long through, ReplayRecord replay)
     {
@@ -59,7 +59,7 @@ public static class PostgresLogReader
         }
 
         throw PostgresSnapshots.Newest(session, database) is { } snapshot && snapshot.Index >= next - 1
-            ? new PostgresBehindException(next - 1, snapshot.Index)
+            ? new ReplicaTooOldException(next - 1, snapshot.Index)
             : new PostgresUnusableException($"the log in {database.Place} has no record {(isKnown ? next : after)}: the table was modified outside Granary");
     }
 }

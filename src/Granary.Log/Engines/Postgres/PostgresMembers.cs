@@ -93,7 +93,7 @@ public static class PostgresMembers
         });
 
     /// <summary>Publishes the hexadecimal SHA-256 hash of a member's self-signed certificate.</summary>
-    public static int NoteCertificate(PostgresSession session, PostgresDatabase database, string name, string sha256) =>
+    public static int RegisterCertificate(PostgresSession session, PostgresDatabase database, string name, string sha256) =>
         session.Sql($"INSERT INTO {database.MemberCertificates} (name, sha256) VALUES ($1, $2) ON CONFLICT (name) DO UPDATE SET sha256 = $2", name, sha256).Execute();
 
     /// <summary>Returns the hashes of the members' self-signed certificates.</summary>

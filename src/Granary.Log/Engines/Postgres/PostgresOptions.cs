@@ -16,7 +16,7 @@ public sealed record PostgresOptions
     public TimeSpan HeartbeatInterval { get; init; } = TimeSpan.FromMilliseconds(100);
 
     /// <summary>How long a caller waits for leadership to be confirmed.</summary>
-    public TimeSpan ProofTimeout { get; init; } = TimeSpan.FromSeconds(7);
+    public TimeSpan RequestTimeout { get; init; } = TimeSpan.FromSeconds(7);
 
     /// <summary>The minimum size of the records between two base snapshots.</summary>
     public long SnapshotBytes { get; init; } = 64 << 20;

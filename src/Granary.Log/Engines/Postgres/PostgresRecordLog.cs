@@ -10,7 +10,7 @@ namespace Granary.Log.Engines.Postgres;
 public sealed class PostgresRecordLog : IRecordLog
 {
     // PostgreSQL limits a value to 1 GB, and its text form in an error message is twice its size.
-    private const int MostRecordBytes = 256 << 20;
+    private const int RecordLimitBytes = 256 << 20;
 
     // Extend the default statement timeout: the first for a large group, the second as the limit for a slow database.
     private const int BytesPerSecond = 4 << 20;
@@ -27,7 +27,7 @@ public sealed class PostgresRecordLog : IRecordLog
 
     // Durable records that this process has not published yet, so no other member may publish them either.
     private readonly List<byte[]> _durable = [];
-    private readonly CancellationTokenSource _givenUp = new();
+    private readonly CancellationTokenSource _canceled = new();
     private PostgresSession? _session;
     private long _lastIndex;
     private long _appendedBytes;
@@ -52,15 +52,15 @@ public sealed class PostgresRecordLog : IRecordLog
     /// <summary>The newest records, for followers.</summary>
     public RecordTail Tail { get; }
 
-    public int MaxRecordBytes => MostRecordBytes;
+    public int MaxRecordBytes => RecordLimitBytes;
 
     public CancellationToken Lost => _leadership.Lost;
 
-    public bool IsLeading => _leadership.IsProved;
+    public bool IsLeading => _leadership.HasLease;
 
-    public ValueTask Prove(CancellationToken cancellationToken) => _leadership.Prove(cancellationToken);
+    public ValueTask ConfirmLeadership(CancellationToken cancellationToken) => _leadership.ConfirmLeadership(cancellationToken);
 
-    public bool HasRoomFor(int maxBytes) => true;
+    public bool HasSpaceFor(int maxBytes) => true;
 
     public IBufferWriter<byte> BeginRecord(int maxBytes)
     {
@@ -118,13 +118,13 @@ public sealed class PostgresRecordLog : IRecordLog
         }
     }
 
-    public void Shown()
+    public void MarkPublished()
     {
         if (_durable.Count > 0)
         {
             Tail.Add(_lastIndex - _durable.Count + 1, _durable);
             _durable.Clear();
-            _leadership.Shown(_lastIndex);
+            _leadership.MarkPublished(_lastIndex);
         }
     }
 
@@ -134,7 +134,7 @@ public sealed class PostgresRecordLog : IRecordLog
     }
 
     /// <summary>Stops waiting for the database after the given time.</summary>
-    public void GiveUpAfter(TimeSpan time) => _givenUp.CancelAfter(time);
+    public void CancelAfter(TimeSpan time) => _canceled.CancelAfter(time);
 
     public void Close() => Disconnect();
 
@@ -142,7 +142,7 @@ public sealed class PostgresRecordLog : IRecordLog
     {
         Disconnect();
         _leadership.Dispose();
-        _givenUp.Dispose();
+        _canceled.Dispose();
     }
 
     /// <summary>Appends the staged records, unless an earlier attempt already did.</summary>
@@ -204,7 +204,7 @@ public sealed class PostgresRecordLog : IRecordLog
             throw new LogFailedException(_database.Place, new InvalidOperationException($"Leadership was lost: {reason}."));
         }
 
-        if (_givenUp.IsCancellationRequested)
+        if (_canceled.IsCancellationRequested)
         {
             throw new LogFailedException(_database.Place, new TimeoutException("The database was still unreachable at shutdown."));
         }

@@ -12,7 +12,7 @@ internal static class PostgresSnapshots
             .Rows(static row => new Snapshot(row.GetInt64(0), row.GetInt64(1), row.GetInt32(2))).SingleOrDefault();
 
     /// <summary>Returns the size of the records after the newest snapshot.</summary>
-    public static long BytesBehind(PostgresSession session, PostgresDatabase database, CancellationToken cancellationToken)
+    public static long BytesSinceNewest(PostgresSession session, PostgresDatabase database, CancellationToken cancellationToken)
     {
         var sum = session.Sql($"SELECT coalesce(sum(length(record)), 0)::bigint FROM {database.Log} WHERE index > coalesce((SELECT max(index) FROM {database.Snapshots}), 0)");
         return (sum with { TimeoutSeconds = TimeoutSeconds, Cancellation = cancellationToken }).Scalar<long>();

@@ -44,19 +44,19 @@ public static partial class PostgresStart
     /// </summary>
     /// <param name="database">The database that holds the snapshot. Without a snapshot, the store starts empty.</param>
     /// <param name="store">The store. Its content is replaced if it starts from scratch.</param>
-    /// <param name="anew">Whether <see cref="CatchUp"/> has reported that the log does not continue from the store's last record.</param>
+    /// <param name="fromScratch">Whether <see cref="CatchUp"/> has reported that the log does not continue from the store's last record.</param>
     /// <param name="logger">Logs the progress.</param>
     /// <param name="cancellationToken">A token that cancels the operation.</param>
     /// <exception cref="PostgresUnusableException">The snapshot cannot be used, or the store does not belong to this log.</exception>
-    public static void Seed(PostgresDatabase database, IStore store, bool anew, ILogger logger, CancellationToken cancellationToken) => database.WhenReachable(
+    public static void Seed(PostgresDatabase database, IStore store, bool fromScratch, ILogger logger, CancellationToken cancellationToken) => database.WhenReachable(
         session =>
         {
             var state = ReplicaCopy.StateOf(store);
-            if (LogOrigin.Is(state) && !anew)
+            if (LogOrigin.Is(state) && !fromScratch)
             {
                 LogOrigin.Begin(session, database, store, state!, logger, cancellationToken);
             }
-            else if (anew || state is null or { AppliedIndex: 0 })
+            else if (fromScratch || state is null or { AppliedIndex: 0 })
             {
                 Fill(session, database, store, PostgresSnapshots.Newest(session, database), logger);
             }
@@ -67,13 +67,13 @@ public static partial class PostgresStart
         cancellationToken);
 
     /// <summary>Applies all records that may be published now.</summary>
-    /// <exception cref="PostgresBehindException">The replica must be seeded again.</exception>
+    /// <exception cref="ReplicaTooOldException">The replica must be seeded again.</exception>
     /// <exception cref="PostgresUnusableException">The replica does not belong to this log.</exception>
     public static void CatchUp(PostgresDatabase database, Follower follower, ILogger logger, CancellationToken cancellationToken) => database.WhenReachable(
         session =>
         {
             var row = LeadershipRow.Read(session, database);
-            Read(session, database, follower, after => after > row.LastIndex ? row.LastIndex : Math.Max(row.LastToShow, after));
+            Read(session, database, follower, after => after > row.LastIndex ? row.LastIndex : Math.Max(row.LastPublishable, after));
             return true;
         },
         logger,

@@ -4,7 +4,7 @@ namespace Granary.Log.Engines.Postgres;
 /// <param name="lastIndex">The record before the first one that is added.</param>
 public sealed class RecordTail(long lastIndex)
 {
-    private const long MostBytes = 32 << 20;
+    private const long MaxBytes = 32 << 20;
 
     // Limits one response to a follower, which polls again immediately.
     private const long BytesPerRead = 4 << 20;
@@ -32,7 +32,7 @@ public sealed class RecordTail(long lastIndex)
             _records.AddRange(records);
             _bytes += records.Sum(static record => (long)record.Length);
             _last += records.Count;
-            while (_bytes > MostBytes)
+            while (_bytes > MaxBytes)
             {
                 _bytes -= _records[_first]!.Length;
                 _records[_first++] = null;
@@ -54,7 +54,7 @@ public sealed class RecordTail(long lastIndex)
     /// Returns some or all of the records after an index, and waits up to the timeout for the first. The result is empty if there is none, and null if the next
     /// record is no longer retained.
     /// </summary>
-    public async ValueTask<byte[][]?> Read(long after, TimeSpan patience, CancellationToken cancellationToken)
+    public async ValueTask<byte[][]?> Read(long after, TimeSpan timeout, CancellationToken cancellationToken)
     {
         Task added;
         lock (_gate)
@@ -67,7 +67,7 @@ public sealed class RecordTail(long lastIndex)
             added = _added.Task;
         }
 
-        await added.WaitAsync(patience, cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        await added.WaitAsync(timeout, cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         cancellationToken.ThrowIfCancellationRequested();
         lock (_gate)
         {

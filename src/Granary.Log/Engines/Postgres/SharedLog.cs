@@ -14,7 +14,7 @@ namespace Granary.Log.Engines.Postgres;
 public sealed partial class SharedLog : ICommitLog, ILeadership, IReplication, ISnapshotDuty, IDisposable
 {
     // How long in-flight writes may wait for the database when the process stops.
-    private static readonly TimeSpan StopPatience = TimeSpan.FromSeconds(3);
+    private static readonly TimeSpan StopTimeout = TimeSpan.FromSeconds(3);
 
     // A follower polls again immediately, and gets a response within one heartbeat interval.
     private const int HeartbeatsOfFollower = 50;
@@ -41,7 +41,7 @@ public sealed partial class SharedLog : ICommitLog, ILeadership, IReplication, I
 
     private readonly KnownLeader _known = new();
     private readonly Following _following;
-    private readonly HandOvers _handOvers;
+    private readonly LeadershipTransfer _handOvers;
 
     /// <param name="database">The database that holds the log.</param>
     /// <param name="options">Settings.</param>
@@ -62,7 +62,7 @@ public sealed partial class SharedLog : ICommitLog, ILeadership, IReplication, I
         _logger = loggers.CreateLogger<SharedLog>();
         _stopping = stopping;
         _following = new Following(database, replica, follower, _known, options.HeartbeatInterval);
-        _handOvers = new HandOvers(_known, options.ProofTimeout);
+        _handOvers = new LeadershipTransfer(_known, options.RequestTimeout);
     }
 
     public long Term => _replica.State.Term;
@@ -71,7 +71,7 @@ public sealed partial class SharedLog : ICommitLog, ILeadership, IReplication, I
 
     public Task Failed => _failed.Task;
 
-    public string? Shortage => _leading?.Shortage ?? (_logOptions.Room?.Invoke() ?? DiskRoom.Writes).Shortage();
+    public string? Shortage => _leading?.Shortage ?? (_logOptions.Room?.Invoke() ?? DiskCapacity.Writes).Shortage();
 
     public bool IsLeading => _leading?.IsLeading is true;
 
@@ -81,7 +81,7 @@ public sealed partial class SharedLog : ICommitLog, ILeadership, IReplication, I
 
     public Leader Leader => _known.Leader;
 
-    public bool IsHeard => Leader.IsOwn ? IsLeading : _known.Heard.IsWithin(_options.LeaseTime / 2);
+    public bool IsLeaderAlive => Leader.IsOwn ? IsLeading : _known.LastHeartbeat.IsWithin(_options.LeaseTime / 2);
 
     public long AppliedIndex => _follower.AppliedIndex;
 
@@ -97,7 +97,7 @@ public sealed partial class SharedLog : ICommitLog, ILeadership, IReplication, I
         _snapshots = new BaseSnapshots(_database, _replica, this, _options, _loggers.CreateLogger<BaseSnapshots>());
     }
 
-    public ValueTask Prove(CancellationToken cancellationToken) => Leading.Prove(cancellationToken);
+    public ValueTask ConfirmLeadership(CancellationToken cancellationToken) => Leading.ConfirmLeadership(cancellationToken);
 
     public Task<AppendOutcome> Append(CommitBatch batch) => Leading.Append(batch);
 
@@ -105,7 +105,7 @@ public sealed partial class SharedLog : ICommitLog, ILeadership, IReplication, I
 
     public Task SetAlarm(AlarmRecord alarm, Caller caller) => Leading.SetAlarm(alarm, caller);
 
-    public Task ChangeAuth(Func<AuthState, AuthChange?> decide) => Leading.ChangeAuth(decide);
+    public Task ChangeAuth(Func<AuthState, AuthChange?> evaluate) => Leading.ChangeAuth(evaluate);
 
     public Task SetPeerUrls(PeerUrlsRecord peerUrls, Caller caller) => Leading.SetPeerUrls(peerUrls, caller);
 
@@ -113,24 +113,24 @@ public sealed partial class SharedLog : ICommitLog, ILeadership, IReplication, I
     /// Transfers leadership gracefully: in-flight writes finish, and the successor need not wait for the leader lease to expire.
     /// </summary>
     /// <exception cref="EtcdException">This process is not the leader, or the successor did not take over in time.</exception>
-    public Task HandOver(ulong successor, CancellationToken cancellationToken) => _handOvers.Run(successor, cancellationToken);
+    public Task TransferLeadership(ulong successor, CancellationToken cancellationToken) => _handOvers.Run(successor, cancellationToken);
 
-    public ValueTask<Leader> Reachable(CancellationToken cancellationToken) => Leader is var leader && IsServed(leader) ? new(leader) : AwaitReachable(cancellationToken);
+    public ValueTask<Leader> WaitForLeader(CancellationToken cancellationToken) => Leader is var leader && IsServed(leader) ? new(leader) : AwaitReachable(cancellationToken);
 
-    public void NotReached(Leader leader)
+    public void ReportUnreachable(Leader leader)
     {
         if (ReferenceEquals(leader, Leader) && !leader.IsOwn)
         {
-            _known.Heard.Forget();
+            _known.LastHeartbeat.Forget();
         }
     }
 
     public Task Changed(Leader seen, CancellationToken cancellationToken) => _known.Changed(seen, cancellationToken);
 
-    public ValueTask Caught(long index, CancellationToken cancellationToken) =>
+    public ValueTask WaitForApplied(long index, CancellationToken cancellationToken) =>
         new(_follower.Reached(state => state.AppliedIndex >= index, cancellationToken));
 
-    public ValueTask CaughtRevision(long revision, CancellationToken cancellationToken) =>
+    public ValueTask WaitForRevision(long revision, CancellationToken cancellationToken) =>
         new(_follower.Reached(state => state.Revision >= revision, cancellationToken));
 
     public async ValueTask<byte[][]?> Read(long term, long after, CancellationToken cancellationToken)
@@ -172,7 +172,7 @@ public sealed partial class SharedLog : ICommitLog, ILeadership, IReplication, I
 
     private CommitLog Leading => _leading ?? throw new EtcdException(EtcdError.LeaderChanged);
 
-    private bool IsServed(Leader leader) => leader.IsOwn || (leader.Term > 0 && _replica.State.LeaderId == leader.Id && IsHeard);
+    private bool IsServed(Leader leader) => leader.IsOwn || (leader.Term > 0 && _replica.State.LeaderId == leader.Id && IsLeaderAlive);
 
     private async ValueTask<Leader> AwaitReachable(CancellationToken cancellationToken)
     {
@@ -187,7 +187,7 @@ public sealed partial class SharedLog : ICommitLog, ILeadership, IReplication, I
             }
 
             EtcdException.ThrowIf(_failure is null ? null : EtcdError.Stopped);
-            var left = _options.ProofTimeout - BootClock.Instance.GetElapsedTime(start);
+            var left = _options.RequestTimeout - BootClock.Instance.GetElapsedTime(start);
             EtcdException.ThrowIf(left <= TimeSpan.Zero ? EtcdError.Timeout : null);
             await changed.WaitAsync(left, cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             cancellationToken.ThrowIfCancellationRequested();
@@ -247,7 +247,7 @@ public sealed partial class SharedLog : ICommitLog, ILeadership, IReplication, I
             _stopping.Token);
         _follower.End();
         using var records = new PostgresRecordLog(_database, leadership, SegmentBytes, _loggers.CreateLogger<PostgresRecordLog>());
-        using var isOpening = _stopping.Token.UnsafeRegister(static records => ((PostgresRecordLog)records!).GiveUpAfter(TimeSpan.Zero), records);
+        using var isOpening = _stopping.Token.UnsafeRegister(static records => ((PostgresRecordLog)records!).CancelAfter(TimeSpan.Zero), records);
         using var log = CommitLog.Open(
             records,
             _replica,
@@ -256,7 +256,7 @@ public sealed partial class SharedLog : ICommitLog, ILeadership, IReplication, I
         isOpening.Dispose();
 
         // However the term ends, an append that waits for the database must time out eventually.
-        using var isStopping = _stopping.Token.UnsafeRegister(static records => ((PostgresRecordLog)records!).GiveUpAfter(StopPatience), records);
+        using var isStopping = _stopping.Token.UnsafeRegister(static records => ((PostgresRecordLog)records!).CancelAfter(StopTimeout), records);
         BeginTerm(leadership, records, log);
         try
         {

@@ -41,7 +41,7 @@ internal sealed class Format1Step : IMigrationStep
             // Later versions come with their events, below.
             if (version.ModRevision < compacted && end > compacted)
             {
-                filler.AddPair(KeyValueWire.Of(version));
+                filler.AddKeyValue(KeyValueWire.Of(version));
             }
 
             WriteIfFull();
@@ -88,7 +88,7 @@ internal sealed class Format1Step : IMigrationStep
             if (end == Format1Store.NotSuperseded)
             {
                 keys++;
-                if (!copied.MoveNext() || !PairCodec.Read(LatestEntry.PairOf(copied.Value), ByteString.CopyFrom(copied.Key)).Equals(version))
+                if (!copied.MoveNext() || !KeyValueCodec.Read(LatestEntry.KeyValueOf(copied.Value), ByteString.CopyFrom(copied.Key)).Equals(version))
                 {
                     throw new InvalidDataException($"the copy differs from the old store at the key with mod revision {version.ModRevision}");
                 }

@@ -17,7 +17,7 @@ internal sealed class EventScan(TemporarySpace space, int spoolBytes) : IDisposa
 
     // Revision, i64, sub-revision, i32, bytes of the key, i32, key.
     private readonly Spool _tombstones = new(space, spoolBytes);
-    private readonly PairSorter _superseded = new(space, spoolBytes);
+    private readonly KeyValueSorter _superseded = new(space, spoolBytes);
 
     public IReadOnlyList<SortedRun> Runs => _superseded.Runs;
 

@@ -8,17 +8,17 @@ internal static class KeyParts
     /// <summary>The keys at which the parts after the first begin, ascending: fewer than <paramref name="parts"/>, none in a small store.</summary>
     public static List<byte[]> Cut(IStoreSnapshot snapshot, int parts)
     {
-        var pieces = snapshot.Pieces(Family.Latest).OrderBy(static piece => piece.LastKey, Comparer<byte[]>.Create(static (x, y) => x.AsSpan().SequenceCompareTo(y))).ToList();
-        var total = pieces.Sum(static piece => piece.Bytes);
+        var chunks = snapshot.Chunks(Family.Latest).OrderBy(static chunk => chunk.LastKey, Comparer<byte[]>.Create(static (x, y) => x.AsSpan().SequenceCompareTo(y))).ToList();
+        var total = chunks.Sum(static chunk => chunk.Bytes);
         var cuts = new List<byte[]>();
         var before = 0L;
-        foreach (var piece in pieces)
+        foreach (var chunk in chunks)
         {
-            before += piece.Bytes;
+            before += chunk.Bytes;
             if (cuts.Count + 1 < parts && before >= total * (cuts.Count + 1) / parts && before < total
-                && (cuts.Count == 0 || piece.LastKey.AsSpan().SequenceCompareTo(cuts[^1]) > 0))
+                && (cuts.Count == 0 || chunk.LastKey.AsSpan().SequenceCompareTo(cuts[^1]) > 0))
             {
-                cuts.Add(piece.LastKey);
+                cuts.Add(chunk.LastKey);
             }
         }
 

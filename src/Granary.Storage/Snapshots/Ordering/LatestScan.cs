@@ -7,15 +7,15 @@ namespace Granary.Storage.Snapshots.Ordering;
 /// <summary>Collects the current versions of one part of the keyspace.</summary>
 internal sealed class LatestScan(TemporarySpace space, int spoolBytes) : IDisposable
 {
-    private readonly PairSorter _pairs = new(space, spoolBytes);
+    private readonly KeyValueSorter _keyValues = new(space, spoolBytes);
 
-    public IReadOnlyList<SortedRun> Runs => _pairs.Runs;
+    public IReadOnlyList<SortedRun> Runs => _keyValues.Runs;
 
     // A long loop in a method that is rarely called: optimize it immediately, without tiered compilation.
     [MethodImpl(MethodImplOptions.AggressiveOptimization)]
     public void Run(IStoreSnapshot snapshot, byte[] start, byte[]? end, int runBytes, CancellationToken cancellationToken)
     {
-        _pairs.Begin(runBytes);
+        _keyValues.Begin(runBytes);
         using var cursor = snapshot.ScanOnce(Family.Latest, start, end);
         for (var count = 1; cursor.MoveOn(cancellationToken); count++)
         {
@@ -24,11 +24,11 @@ internal sealed class LatestScan(TemporarySpace space, int spoolBytes) : IDispos
                 cancellationToken.ThrowIfCancellationRequested();
             }
 
-            _pairs.Add(cursor.Key, LatestEntry.PairOf(cursor.Value));
+            _keyValues.Add(cursor.Key, LatestEntry.KeyValueOf(cursor.Value));
         }
 
-        _pairs.Complete();
+        _keyValues.Complete();
     }
 
-    public void Dispose() => _pairs.Dispose();
+    public void Dispose() => _keyValues.Dispose();
 }

@@ -5,10 +5,10 @@ namespace Granary.Storage.Snapshots.Ordering;
 /// <summary>Walks the records of a state by revision and sub-revision, puts and deletes.</summary>
 internal sealed class RecordCursor
 {
-    private readonly RunMerge _pairs;
+    private readonly RunMerge _keyValues;
     private readonly SpoolReader _tombstones;
     private readonly bool _withData;
-    private bool _pairsLeft;
+    private bool _keyValuesLeft;
 
     // The next delete.
     private long _tombstoneRevision;
@@ -18,12 +18,12 @@ internal sealed class RecordCursor
 
     private bool _onTombstone;
 
-    internal RecordCursor(RunMerge pairs, SpoolReader tombstones, bool withData)
+    internal RecordCursor(RunMerge keyValues, SpoolReader tombstones, bool withData)
     {
-        _pairs = pairs;
+        _keyValues = keyValues;
         _tombstones = tombstones;
         _withData = withData;
-        _pairsLeft = _pairs.MoveNext();
+        _keyValuesLeft = _keyValues.MoveNext();
         ReadTombstone();
     }
 
@@ -35,11 +35,11 @@ internal sealed class RecordCursor
     /// <summary>Moves to the next record. The current one must have been consumed.</summary>
     public bool MoveNext()
     {
-        _onTombstone = !_pairsLeft || (_tombstoneRevision, _tombstoneSub).CompareTo((_pairs.Revision, _pairs.Sub)) < 0;
+        _onTombstone = !_keyValuesLeft || (_tombstoneRevision, _tombstoneSub).CompareTo((_keyValues.Revision, _keyValues.Sub)) < 0;
         if (!_onTombstone)
         {
-            Revision = new RevisionKey(_pairs.Revision, _pairs.Sub, false);
-            Bytes = _pairs.Bytes;
+            Revision = new RevisionKey(_keyValues.Revision, _keyValues.Sub, false);
+            Bytes = _keyValues.Bytes;
             return true;
         }
 
@@ -70,10 +70,10 @@ internal sealed class RecordCursor
 
         if (_withData)
         {
-            _pairs.Take(target);
+            _keyValues.Take(target);
         }
 
-        _pairsLeft = _pairs.MoveNext();
+        _keyValuesLeft = _keyValues.MoveNext();
     }
 
     private void ReadTombstone()

@@ -17,7 +17,7 @@ internal sealed class RunBuffer(int bytes)
 
     public bool IsEmpty => _count == 0;
 
-    public bool HasRoomFor(int bytes) => bytes <= _data.Length - _length;
+    public bool HasSpaceFor(int bytes) => bytes <= _data.Length - _length;
 
     /// <summary>Returns a span for a record, which the caller must fill immediately.</summary>
     public Span<byte> Add(long revision, int sub, int bytes)

@@ -63,7 +63,7 @@ internal sealed class Spool(TemporarySpace space, int bufferBytes) : IDisposable
 
     private void ToFile()
     {
-        if (space.HasRoom?.Invoke() is false)
+        if (space.HasSpace?.Invoke() is false)
         {
             throw new IOException($"{space.Directory} has no free disk space beyond the reserve");
         }

@@ -15,7 +15,7 @@ internal sealed class ChangeTables(int tableBytes)
     private const int MaxSpares = 2;
 
     private readonly ConcurrentQueue<ChangeTable> _spares = new();
-    private readonly Shared<ChangeTable> _withoutRoom = new(new ChangeTable(0), static _ => { });
+    private readonly Shared<ChangeTable> _withoutSpace = new(new ChangeTable(0), static _ => { });
     private int _inUse;
 
     /// <summary>Returns a reference to an empty table, which has zero capacity while too many are in use. Not thread-safe.</summary>
@@ -23,7 +23,7 @@ internal sealed class ChangeTables(int tableBytes)
     {
         if (Volatile.Read(ref _inUse) >= MaxInUse)
         {
-            return _withoutRoom.Hold();
+            return _withoutSpace.Hold();
         }
 
         var table = _spares.TryDequeue(out var spare) ? spare : new ChangeTable(tableBytes);
@@ -31,7 +31,7 @@ internal sealed class ChangeTables(int tableBytes)
         return new(table, Recycle);
     }
 
-    public bool IsWithoutRoom(Shared<ChangeTable> table) => ReferenceEquals(table, _withoutRoom);
+    public bool IsWithoutSpace(Shared<ChangeTable> table) => ReferenceEquals(table, _withoutSpace);
 
     private void Recycle(ChangeTable table)
     {

@@ -90,17 +90,17 @@ public sealed class LaggingStore : IStore
 
     public long UnflushedBytes => _store.UnflushedBytes + WaitingBytes;
 
-    public StoreFigures Figures
+    public StoreStatistics Statistics
     {
         get
         {
-            var (figures, waiting) = (_store.Figures, WaitingBytes);
-            return figures with
+            var (statistics, waiting) = (_store.Statistics, WaitingBytes);
+            return statistics with
             {
-                SizeBytes = figures.SizeBytes + waiting,
-                InUseBytes = figures.InUseBytes + waiting,
-                MemtableBytes = figures.MemtableBytes + waiting,
-                KeysCount = Math.Max(0, figures.KeysCount + _table.Value.AddedKeys + (_frozenTable?.AddedKeys ?? 0)),
+                SizeBytes = statistics.SizeBytes + waiting,
+                InUseBytes = statistics.InUseBytes + waiting,
+                MemtableBytes = statistics.MemtableBytes + waiting,
+                KeysCount = Math.Max(0, statistics.KeysCount + _table.Value.AddedKeys + (_frozenTable?.AddedKeys ?? 0)),
             };
         }
     }
@@ -120,7 +120,7 @@ public sealed class LaggingStore : IStore
 
         using var writing = _writing.EnterScope();
         ObjectDisposedException.ThrowIf(_isDisposed, this);
-        if (_tables.IsWithoutRoom(_table))
+        if (_tables.IsWithoutSpace(_table))
         {
             TryAnotherTable();
         }

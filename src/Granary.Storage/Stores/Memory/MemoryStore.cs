@@ -7,7 +7,7 @@ public sealed class MemoryStore : IStore
 {
     private static readonly ImmutableSortedSet<Entry> Empty = ImmutableSortedSet.Create<Entry>(EntryOrder.Instance);
 
-    private const int MaxPieces = 16;
+    private const int MaxChunks = 16;
 
     private readonly Lock _writing = new();
     private volatile ImmutableSortedSet<Entry>[] _families = [.. Families.All.Select(_ => Empty)];
@@ -17,7 +17,7 @@ public sealed class MemoryStore : IStore
 
     public long UnflushedBytes => 0;
 
-    public StoreFigures Figures => new() { SizeBytes = SizeBytes, InUseBytes = SizeBytes, KeysCount = _families[(int)Family.Latest].Count };
+    public StoreStatistics Statistics => new() { SizeBytes = SizeBytes, InUseBytes = SizeBytes, KeysCount = _families[(int)Family.Latest].Count };
 
     public IStoreBatch CreateBatch() => new Batch();
 
@@ -131,17 +131,17 @@ public sealed class MemoryStore : IStore
 
         public IStoreCursor ScanOnce(Family family, ReadOnlySpan<byte> start = default, byte[]? end = null) => Scan(family, start, end);
 
-        public IReadOnlyList<StorePiece> Pieces(Family family)
+        public IReadOnlyList<StoreChunk> Chunks(Family family)
         {
             var entries = families[(int)family];
-            var pieces = new StorePiece[Math.Min(MaxPieces, entries.Count)];
-            for (var i = 0; i < pieces.Length; i++)
+            var chunks = new StoreChunk[Math.Min(MaxChunks, entries.Count)];
+            for (var i = 0; i < chunks.Length; i++)
             {
-                var last = entries[(int)((i + 1L) * entries.Count / pieces.Length) - 1];
-                pieces[i] = new StorePiece(last.Key, last.SizeBytes * entries.Count / pieces.Length);
+                var last = entries[(int)((i + 1L) * entries.Count / chunks.Length) - 1];
+                chunks[i] = new StoreChunk(last.Key, last.SizeBytes * entries.Count / chunks.Length);
             }
 
-            return pieces;
+            return chunks;
         }
 
         public void Dispose()

@@ -103,7 +103,7 @@ internal sealed unsafe class RocksSetup : IDisposable
         SetUnnamed(options);
         Native.rocksdb_options_set_compression(options, Lz4);
         Native.rocksdb_options_set_level_compaction_dynamic_level_bytes(options, 1);
-        Native.rocksdb_options_set_disable_auto_compactions(options, _options.CompactsAtOnce ? 0 : 1);
+        Native.rocksdb_options_set_disable_auto_compactions(options, _options.CompactsImmediately ? 0 : 1);
         if (family is Family.Latest or Family.LeaseKeys)
         {
             // Cursors skip the tombstones in these families until RocksDB removes them. Reads of history and events start after the compacted part.

@@ -19,7 +19,7 @@ public sealed unsafe class RocksStore : IStore
     private readonly RocksWriter _writer;
     private readonly string _directory;
     private readonly bool _isReadOnly;
-    private readonly bool _compactsAtOnce;
+    private readonly bool _compactsImmediately;
 
     // Held while files are rewritten.
     private readonly Lock _reclaiming = new();
@@ -46,7 +46,7 @@ public sealed unsafe class RocksStore : IStore
             PrivateFiles.CreateDirectory(options.Directory);
         }
 
-        _compactsAtOnce = options.CompactsAtOnce;
+        _compactsImmediately = options.CompactsImmediately;
         using var setup = new RocksSetup(options);
         try
         {
@@ -79,11 +79,11 @@ public sealed unsafe class RocksStore : IStore
 
     public long UnflushedBytes => Using(() => Sum("rocksdb.cur-size-all-mem-tables"u8));
 
-    public StoreFigures Figures => Using(() =>
+    public StoreStatistics Statistics => Using(() =>
     {
         var size = SizeBytes;
         var unflushed = UnflushedBytes;
-        return new StoreFigures
+        return new StoreStatistics
         {
             SizeBytes = size,
             InUseBytes = Math.Min(size, Sum("rocksdb.estimate-live-data-size"u8) + unflushed),
@@ -118,10 +118,10 @@ public sealed unsafe class RocksStore : IStore
         }
     }
 
-    /// <summary>Enables background RocksDB compactions, if <see cref="RocksStoreOptions.CompactsAtOnce"/> is off.</summary>
+    /// <summary>Enables background RocksDB compactions, if <see cref="RocksStoreOptions.CompactsImmediately"/> is off.</summary>
     public void BeginCompactions()
     {
-        if (_compactsAtOnce)
+        if (_compactsImmediately)
         {
             return;
         }
@@ -279,9 +279,9 @@ public sealed unsafe class RocksStore : IStore
     internal nint HandleOf(Family family) => _handles[(int)family];
 
     /// <summary>The files of a family: the largest key of each, and its size.</summary>
-    internal List<StorePiece> LiveFiles(Family family)
+    internal List<StoreChunk> LiveFiles(Family family)
     {
-        var pieces = new List<StorePiece>();
+        var chunks = new List<StoreChunk>();
         Enter();
         var files = Native.rocksdb_livefiles(Handle);
         try
@@ -292,11 +292,11 @@ public sealed unsafe class RocksStore : IStore
                 {
                     nuint bytes;
                     var key = Native.rocksdb_livefiles_largestkey(files, i, &bytes);
-                    pieces.Add(new StorePiece(new ReadOnlySpan<byte>(key, (int)bytes).ToArray(), (long)Native.rocksdb_livefiles_size(files, i)));
+                    chunks.Add(new StoreChunk(new ReadOnlySpan<byte>(key, (int)bytes).ToArray(), (long)Native.rocksdb_livefiles_size(files, i)));
                 }
             }
 
-            return pieces;
+            return chunks;
         }
         finally
         {

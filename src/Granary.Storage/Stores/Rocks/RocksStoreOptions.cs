@@ -15,7 +15,7 @@ public sealed record RocksStoreOptions
     public bool ReadOnly { get; init; }
 
     /// <summary>Whether background RocksDB compactions start immediately, or only after <see cref="RocksStore.BeginCompactions"/>.</summary>
-    public bool CompactsAtOnce { get; init; } = true;
+    public bool CompactsImmediately { get; init; } = true;
 
     /// <summary>The minimum memory budget. With less, RocksDB would write too many small files.</summary>
     public const long MinMemoryBytes = 12 << 20;

@@ -68,7 +68,7 @@ internal sealed unsafe class RocksView(RocksStore store, nint snapshot, long upT
         return new RocksCursor(store, store.HandleOf(family), snapshot, start.ToArray(), end, once: true);
     }
 
-    public IReadOnlyList<StorePiece> Pieces(Family family) => store.LiveFiles(family);
+    public IReadOnlyList<StoreChunk> Chunks(Family family) => store.LiveFiles(family);
 
     public void Dispose()
     {

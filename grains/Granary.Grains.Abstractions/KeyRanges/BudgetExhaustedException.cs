@@ -1,0 +1,4 @@
+namespace Granary.Grains.KeyRanges;
+
+/// <summary>The <see cref="ResponseBudget"/> has no memory for a large response. This exception never leaves the reading grain.</summary>
+public sealed class BudgetExhaustedException() : Exception("The memory budget for large responses is exhausted.");

@@ -1,0 +1,220 @@
+using Granary.Mvcc.Errors;
+
+namespace Granary.Grains.KeyRanges;
+
+/// <summary>
+/// Limits the total memory of a silo's large responses, from when they are read until they have been sent. If the budget is exhausted, a
+/// large response waits before it is read, within its caller's deadline. Small responses bypass the budget.
+/// </summary>
+/// <param name="maxBytes">At or above this many bytes, no further large response is admitted. Admitted responses are completed.</param>
+/// <param name="maxReading">The maximum number of responses that are read concurrently. A response's size is known only after it has been
+/// read.</param>
+/// <param name="maxWaiting">The maximum number of waiting responses. Further ones are rejected.</param>
+public sealed class ResponseBudget(long maxBytes, int maxReading, int maxWaiting = 1000)
+{
+    /// <summary>A response of at most this many bytes is small.</summary>
+    public const long SmallBytes = 1 << 20;
+
+    // Arrays of this size are on the large object heap, where they are collected individually and not moved.
+    private const int PieceBytes = 1 << 20;
+    private const int MaxChunks = 32;
+
+    private readonly Lock _gate = new();
+    private readonly Stack<byte[]> _chunks = new();
+    private readonly LinkedList<(ResponseReservation Share, TaskCompletionSource Admitted)> _waiting = [];
+    private long _bytes;
+    private int _reading;
+    private long _largeCount;
+    private long _garbage;
+
+    /// <summary>The bytes that large responses currently use.</summary>
+    public long Bytes => Interlocked.Read(ref _bytes);
+
+    /// <summary>The number of large responses so far.</summary>
+    public long LargeCount => Interlocked.Read(ref _largeCount);
+
+    /// <summary>The number of responses that are currently waiting for memory.</summary>
+    public int WaitingCount
+    {
+        get
+        {
+            lock (_gate)
+            {
+                return _waiting.Count;
+            }
+        }
+    }
+
+    /// <summary>Releases the chunks that are pooled for later responses.</summary>
+    public void ForgetChunks()
+    {
+        lock (_gate)
+        {
+            _chunks.Clear();
+        }
+    }
+
+    /// <summary>Returns a chunk of at least this size for part of a response. It may contain stale data.</summary>
+    internal byte[] TakeChunk(int bytes)
+    {
+        lock (_gate)
+        {
+            if (bytes <= PieceBytes && _chunks.TryPop(out var chunk))
+            {
+                return chunk;
+            }
+        }
+
+        return GC.AllocateUninitializedArray<byte>(Math.Max(bytes, PieceBytes));
+    }
+
+    /// <summary>Takes back a chunk that is no longer referenced.</summary>
+    internal void ReleaseChunk(byte[] chunk)
+    {
+        lock (_gate)
+        {
+            if (chunk.Length == PieceBytes && _chunks.Count < MaxChunks)
+            {
+                _chunks.Push(chunk);
+            }
+            else
+            {
+                Collect(chunk.Length);
+            }
+        }
+    }
+
+    private bool HasSpace => _bytes < maxBytes && _reading < maxReading;
+
+    internal bool TryAdmit(ResponseReservation reservation)
+    {
+        lock (_gate)
+        {
+            // A disposed reservation passes here, and fails when it reports its size.
+            if (reservation.Bytes == 0 && !reservation.IsDisposed)
+            {
+                if (_waiting.Count > 0 || !HasSpace)
+                {
+                    return false;
+                }
+
+                Admit(reservation);
+            }
+
+            return true;
+        }
+    }
+
+    internal async Task WaitForAdmission(ResponseReservation reservation, CancellationToken cancellationToken)
+    {
+        LinkedListNode<(ResponseReservation, TaskCompletionSource Admitted)> place;
+        lock (_gate)
+        {
+            if (TryAdmit(reservation))
+            {
+                return;
+            }
+
+            if (_waiting.Count >= maxWaiting)
+            {
+                throw new EtcdException(EtcdError.TooManyRequests);
+            }
+
+            place = _waiting.AddLast((reservation, new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously)));
+        }
+
+        using var leaving = cancellationToken.UnsafeRegister(_ => Leave(place, cancellationToken), null);
+        await place.Value.Admitted.Task;
+    }
+
+    internal void Grow(ResponseReservation reservation, long bytes)
+    {
+        lock (_gate)
+        {
+            if (reservation.IsDisposed)
+            {
+                throw new OperationCanceledException();
+            }
+
+            bytes = Math.Max(bytes, reservation.Pairs?.HeldBytes ?? 0);
+            if (reservation.Bytes > 0 && bytes > reservation.Bytes)
+            {
+                _bytes += reservation.Copies * (bytes - reservation.Bytes);
+                reservation.Bytes = bytes;
+            }
+        }
+    }
+
+    internal void EndReading(ResponseReservation reservation)
+    {
+        lock (_gate)
+        {
+            if (reservation.IsReading)
+            {
+                reservation.IsReading = false;
+                _reading--;
+                AdmitWaiting();
+            }
+        }
+    }
+
+    internal void Release(ResponseReservation reservation)
+    {
+        lock (_gate)
+        {
+            reservation.IsDisposed = true;
+            Collect(reservation.Pairs?.HeldBytes ?? reservation.Copies * reservation.Bytes);
+            _bytes -= reservation.Copies * reservation.Bytes;
+            reservation.Bytes = 0;
+            EndReading(reservation);
+            AdmitWaiting();
+        }
+    }
+
+    /// <summary>
+    /// Triggers a collection as finished responses become garbage. The collector goes by the machine's memory and would let them
+    /// accumulate.
+    /// </summary>
+    private void Collect(long bytes)
+    {
+        _garbage += bytes;
+        if (_garbage >= maxBytes / 2)
+        {
+            _garbage = 0;
+            GC.Collect(GC.MaxGeneration, GCCollectionMode.Forced, blocking: false);
+        }
+    }
+
+    private void AdmitWaiting()
+    {
+        while (HasSpace && _waiting.First is { } first)
+        {
+            _waiting.RemoveFirst();
+            Admit(first.Value.Share);
+            first.Value.Admitted.SetResult();
+        }
+    }
+
+    private void Admit(ResponseReservation reservation)
+    {
+        _reading++;
+        _largeCount++;
+        _bytes += reservation.Copies * SmallBytes;
+        (reservation.Bytes, reservation.IsReading) = (SmallBytes, true);
+    }
+
+    private void Leave(LinkedListNode<(ResponseReservation, TaskCompletionSource Admitted)> place, CancellationToken cancellationToken)
+    {
+        lock (_gate)
+        {
+            if (place.List is null)
+            {
+                return;
+            }
+
+            _waiting.Remove(place);
+        }
+
+        place.Value.Admitted.SetCanceled(cancellationToken);
+    }
+}

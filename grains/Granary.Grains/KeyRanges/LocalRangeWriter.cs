@@ -1,0 +1,101 @@
+using System.Diagnostics.Metrics;
+using Google.Protobuf;
+using Granary.Grains.Tracing;
+using Granary.Log.Commits;
+using Granary.Mvcc.Auth;
+using Granary.Protos;
+using Granary.Storage.Replicas;
+
+namespace Granary.Grains.KeyRanges;
+
+/// <summary>
+/// Writes to a range on this silo. Each write waits, with its own cancellation token and trace context, in a queue shared with the range's grain, and is
+/// completed from there. A grain call per write would cost as much as evaluating it. An idle grain is woken.
+/// </summary>
+internal sealed class LocalRangeWriter(
+    IKeyRangeGrain grain, WriteQueue queue, Replica replica, ICommitLog log, ForwardedCalls forwarded, KeyRangeMetrics metrics) : IRangeWriter
+{
+    private volatile Action? _wakeActivation;
+
+    public WriteQueue Queue => queue;
+
+    /// <summary>Registers a faster way than a grain call to wake the activation, until <see cref="Detach"/>.</summary>
+    public void Attach(Action wake) => _wakeActivation = wake;
+
+    public ValueTask<PutResponse> Put(PutRequest request, Caller caller, CancellationToken cancellationToken) =>
+        Write<PutResponse>(request, caller, request.Key.Length + request.Value.Length, cancellationToken)!;
+
+    public ValueTask<DeleteRangeResponse?> DeleteRange(DeleteRangeRequest request, Caller caller, ResponseReservation? reservation, CancellationToken cancellationToken) =>
+        Write<DeleteRangeResponse>(request, caller, request.Key.Length + request.RangeEnd.Length, cancellationToken, reservation: reservation);
+
+    public ValueTask<TxnResponse?> Txn(TxnRequest request, Caller caller, ResponseReservation? reservation, CancellationToken cancellationToken) =>
+        Write<TxnResponse>(request, caller, request.CalculateSize(), cancellationToken, metrics.Txns, reservation);
+
+    public ValueTask<LeaseGrantResponse> Grant(LeaseGrantRequest request, Caller caller, CancellationToken cancellationToken) =>
+        Write<LeaseGrantResponse>(request, caller, request.CalculateSize(), cancellationToken)!;
+
+    public ValueTask<LeaseRevokeResponse> Revoke(LeaseRevokeRequest request, Caller caller, CancellationToken cancellationToken) =>
+        Write<LeaseRevokeResponse>(request, caller, request.CalculateSize(), cancellationToken)!;
+
+    /// <summary>Leaves the queued writes to the grain's next activation.</summary>
+    public void Detach()
+    {
+        // The order matters: a caller that still wakes the old activation has already enqueued its write.
+        _wakeActivation = null;
+        if (!queue.TryRest())
+        {
+            _ = Wake();
+        }
+    }
+
+    /// <summary>Executes a write. Returns null, and writes nothing, if the budget has no memory for its response.</summary>
+    private async ValueTask<T?> Write<T>(
+        IMessage request, Caller caller, int sizeBytes, CancellationToken cancellationToken, Counter<long>? completed = null, ResponseReservation? reservation = null)
+        where T : class, IMessage
+    {
+        await log.Admit(request, cancellationToken);
+        ReplacedVersions.Preload(replica, request);
+        forwarded.MakeOnce();
+        using var write = new PendingWrite(request, caller, sizeBytes, GrainTrace.Caller(), metrics, cancellationToken, reservation);
+        if (queue.Enqueue(write))
+        {
+            _ = Wake();
+        }
+
+        metrics.ActiveCalls.Add(1);
+        try
+        {
+            var response = await write.Completion;
+            completed?.Add(1);
+            return (T)response;
+        }
+        catch (BudgetExhaustedException)
+        {
+            return null;
+        }
+        finally
+        {
+            metrics.ActiveCalls.Add(-1);
+        }
+    }
+
+    private async Task Wake()
+    {
+        try
+        {
+            if (_wakeActivation is { } wake)
+            {
+                wake();
+            }
+            else
+            {
+                await grain.Wake().ConfigureAwait(false);
+            }
+        }
+        catch (Exception exception)
+        {
+            // No grain will take the writes, because this silo is stopping or has no capacity for the grain. They are not written.
+            queue.FailAll(exception);
+        }
+    }
+}

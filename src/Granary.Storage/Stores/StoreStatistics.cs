@@ -1,0 +1,31 @@
+namespace Granary.Storage.Stores;
+
+/// <summary>A store's statistics at one point in time. Values are in bytes unless they are named as counts.</summary>
+public sealed record StoreStatistics
+{
+    /// <summary>The total size, on disk and in memory; never 0.</summary>
+    public required long SizeBytes { get; init; }
+
+    /// <summary>
+    /// The estimated size of the data that is not superseded or deleted; never more than <see cref="SizeBytes"/>.
+    /// </summary>
+    public required long InUseBytes { get; init; }
+
+    /// <summary>The size of the writes in memory that have not been flushed.</summary>
+    public long MemtableBytes { get; init; }
+
+    /// <summary>The size of the cached file blocks.</summary>
+    public long BlockCacheBytes { get; init; }
+
+    /// <summary>The estimated amount that pending RocksDB compactions have to rewrite.</summary>
+    public long PendingCompactionBytes { get; init; }
+
+    public long RunningCompactionsCount { get; init; }
+
+    public long RunningFlushesCount { get; init; }
+
+    public long SnapshotsCount { get; init; }
+
+    /// <summary>Keys that exist now, roughly.</summary>
+    public required long KeysCount { get; init; }
+}
