@@ -1,6 +1,6 @@
+using Granary.Hosting;
+using Granary.Hosting.Configuration;
 using Granary.Server.Commands;
-using Granary.Server.Configuration;
-using Granary.Server.Hosting;
 
 namespace Granary.Server;
 

@@ -1,5 +1,7 @@
+using Granary.Hosting;
+using Granary.Hosting.Data;
+using Granary.Server;
 using Granary.Server.Commands;
-using Granary.Server.Hosting;
 using Granary.Storage.Stores.Rocks;
 
 if (ProcessLimits.Shortage() is { } shortage)

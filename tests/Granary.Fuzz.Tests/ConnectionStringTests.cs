@@ -1,6 +1,6 @@
 using System.Text;
-using Granary.Log.Engines.Postgres;
-using Granary.Log.Engines.Postgres.ConnectionStrings;
+using Granary.Replication.Postgres;
+using Granary.Replication.Postgres.ConnectionStrings;
 using Npgsql;
 
 namespace Granary.Fuzz.Tests;

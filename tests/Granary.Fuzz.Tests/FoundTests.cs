@@ -1,10 +1,11 @@
 using System.Security.Cryptography;
-using Granary.Server.Configuration;
-using Granary.Server.Facade;
-using Granary.Server.Gateway;
-using Granary.Server.Http;
-using Granary.Server.Identity;
-using Granary.Server.Tls;
+using Granary.Api.Pipeline;
+using Granary.Gateway;
+using Granary.Hosting.Configuration;
+using Granary.Hosting.GrpcTransport;
+using Granary.Hosting.Http;
+using Granary.Hosting.Jwt;
+using Granary.Hosting.Tls;
 using Grpc.Core;
 using Microsoft.AspNetCore.Http;
 using Microsoft.Extensions.Logging.Abstractions;

@@ -5,7 +5,8 @@ using System.Text.Json;
 using Google.Api;
 using Google.Protobuf;
 using Google.Protobuf.Reflection;
-using Granary.Server.Facade;
+using Granary.Api.Pipeline;
+using Granary.Hosting.GrpcTransport;
 using Grpc.Core;
 
 namespace Granary.Fuzz.Tests;

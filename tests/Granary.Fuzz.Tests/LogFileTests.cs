@@ -1,6 +1,6 @@
 using System.Buffers;
-using Granary.Log.Engines;
-using Granary.Log.Engines.Embedded;
+using Granary.Log;
+using Granary.Log.Segments;
 using Microsoft.Extensions.Logging.Abstractions;
 
 namespace Granary.Fuzz.Tests;

@@ -1,6 +1,6 @@
 using System.Buffers.Binary;
 using Google.Protobuf.Reflection;
-using Granary.Server.Facade;
+using Granary.Api.Pipeline;
 
 namespace Granary.Fuzz.Tests;
 

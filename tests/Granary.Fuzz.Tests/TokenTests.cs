@@ -2,9 +2,10 @@ using System.Buffers.Text;
 using System.Security.Cryptography;
 using System.Text;
 using Google.Protobuf;
+using Granary.Api.Identity;
+using Granary.Hosting.Configuration;
+using Granary.Hosting.Jwt;
 using Granary.Mvcc.Auth;
-using Granary.Server.Configuration;
-using Granary.Server.Identity;
 
 namespace Granary.Fuzz.Tests;
 

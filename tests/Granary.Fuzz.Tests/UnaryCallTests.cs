@@ -1,5 +1,5 @@
 using Google.Protobuf.Reflection;
-using Granary.Server.Facade;
+using Granary.Api.Pipeline;
 using Grpc.Core;
 
 namespace Granary.Fuzz.Tests;

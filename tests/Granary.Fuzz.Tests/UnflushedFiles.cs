@@ -1,5 +1,4 @@
-using Granary.Log.Engines;
-using Granary.Log.Engines.Embedded;
+using Granary.Log.Segments;
 
 namespace Granary.Fuzz.Tests;
 

@@ -1,7 +1,7 @@
 using Google.Protobuf;
 using Granary.Grains.Hosting;
-using Granary.Log.Commits;
 using Granary.Protos;
+using Granary.Replication.Roles;
 using Granary.Testing;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging.Abstractions;

@@ -1,4 +1,4 @@
-using Granary.Server.Metrics;
+using Granary.Hosting.Metrics;
 using Granary.Storage.Stores;
 using Microsoft.Extensions.Time.Testing;
 

@@ -1,7 +1,7 @@
 using Google.Protobuf;
-using Granary.Log.Commits;
+using Granary.Hosting.Configuration;
 using Granary.Protos;
-using Granary.Server.Configuration;
+using Granary.Replication.Commits;
 using Granary.Testing;
 using Grpc.Core;
 using Grpc.Health.V1;

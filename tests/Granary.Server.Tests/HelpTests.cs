@@ -1,6 +1,6 @@
 using System.CommandLine;
+using Granary.Hosting.Configuration;
 using Granary.Server.Commands;
-using Granary.Server.Configuration;
 using Granary.Testing;
 
 namespace Granary.Server.Tests;

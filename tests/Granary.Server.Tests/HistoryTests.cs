@@ -1,5 +1,5 @@
-using Granary.Server.Metrics;
-using Granary.Server.WebConsole;
+using Granary.Api.Metrics;
+using Granary.WebConsole;
 
 namespace Granary.Server.Tests;
 

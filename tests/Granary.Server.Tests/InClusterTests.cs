@@ -1,9 +1,9 @@
 using System.Security.Cryptography;
+using Granary.Api.Metrics;
 using Granary.Client;
 using Granary.Client.Connections;
-using Granary.Server.Hosting;
+using Granary.Hosting;
 using Granary.Server.InCluster;
-using Granary.Server.Metrics;
 using Granary.Testing;
 using Grpc.Core;
 using Microsoft.Extensions.DependencyInjection;

@@ -1,7 +1,8 @@
 using Granary.Grains.KeyRanges;
+using Granary.Hosting;
+using Granary.Hosting.Configuration;
+using Granary.Hosting.Data;
 using Granary.Protos;
-using Granary.Server.Configuration;
-using Granary.Server.Hosting;
 using Granary.Storage.Replicas;
 using Granary.Testing;
 using Grpc.Net.Client;

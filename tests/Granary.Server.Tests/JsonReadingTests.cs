@@ -3,9 +3,9 @@ using System.Text;
 using CsCheck;
 using Google.Protobuf;
 using Google.Protobuf.Reflection;
+using Granary.Api.Pipeline;
+using Granary.Gateway.Json;
 using Granary.Protos;
-using Granary.Server.Facade;
-using Granary.Server.Gateway;
 
 namespace Granary.Server.Tests;
 

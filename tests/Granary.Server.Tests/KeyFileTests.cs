@@ -3,11 +3,11 @@ using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
 using System.Text;
 using Google.Protobuf;
+using Granary.Hosting.Configuration;
+using Granary.Hosting.Jwt;
+using Granary.Hosting.Tls;
 using Granary.Mvcc.Auth;
 using Granary.Protos;
-using Granary.Server.Configuration;
-using Granary.Server.Identity;
-using Granary.Server.Tls;
 using Granary.Testing;
 
 namespace Granary.Server.Tests;

@@ -1,5 +1,5 @@
 using System.Diagnostics;
-using Granary.Server.Identity;
+using Granary.Api.Identity;
 
 namespace Granary.Server.Tests;
 

@@ -1,8 +1,9 @@
 using Google.Protobuf;
+using Granary.Api.Pipeline;
+using Granary.Api.Routing;
+using Granary.Hosting.Configuration;
 using Granary.Mvcc.Errors;
 using Granary.Protos;
-using Granary.Server.Configuration;
-using Granary.Server.Facade;
 using Grpc.Core;
 using Microsoft.Extensions.DependencyInjection;
 

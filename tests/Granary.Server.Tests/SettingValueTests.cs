@@ -1,6 +1,6 @@
 using System.Text;
-using Granary.Log.Engines.Postgres;
-using Granary.Server.Configuration;
+using Granary.Hosting.Configuration;
+using Granary.Replication.Postgres;
 using Granary.Testing;
 using Microsoft.Extensions.Logging;
 

@@ -1,6 +1,6 @@
 using System.Net.Security;
 using System.Text.RegularExpressions;
-using Granary.Server.Configuration;
+using Granary.Hosting.Configuration;
 using Granary.Testing;
 
 namespace Granary.Server.Tests;

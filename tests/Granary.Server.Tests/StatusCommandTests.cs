@@ -4,6 +4,7 @@ using System.Net;
 using System.Net.Sockets;
 using System.Text;
 using System.Text.Json;
+using Granary.Api;
 using Granary.Protos;
 using Granary.Testing;
 

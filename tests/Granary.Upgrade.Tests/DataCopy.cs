@@ -1,6 +1,6 @@
 using System.IO.Hashing;
 using System.Security.Cryptography;
-using Granary.Log.Migrations;
+using Granary.Replication.Migrations;
 using Granary.Storage.Stores;
 using Granary.Storage.Stores.Rocks;
 

@@ -1,4 +1,4 @@
-using Granary.Log.Migrations;
+using Granary.Replication.Migrations;
 
 namespace Granary.Upgrade.Tests;
 

@@ -1,5 +1,5 @@
-using Granary.Log.Engines.Embedded;
-using Granary.Log.Migrations;
+using Granary.Log.Segments;
+using Granary.Replication.Migrations;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Time.Testing;
 

@@ -1,6 +1,6 @@
 using System.Buffers.Binary;
 using System.Runtime.InteropServices;
-using Granary.Storage.Checksums;
+using Granary.Files;
 using Granary.Storage.Migrations;
 using Granary.Storage.Stores;
 using Granary.Storage.Stores.Rocks;

@@ -1,8 +1,8 @@
 using Granary.Grains.KeyRanges;
-using Granary.Log.Commits;
 using Granary.Mvcc.Auth;
 using Granary.Mvcc.Errors;
 using Granary.Protos;
+using Granary.Replication.Roles;
 using Granary.Storage.Replicas;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;

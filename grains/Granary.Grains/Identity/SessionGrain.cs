@@ -1,5 +1,5 @@
 using Granary.Grains.Placement;
-using Granary.Log.Commits;
+using Granary.Replication.Roles;
 using Orleans.Concurrency;
 using Orleans.GrainDirectory;
 

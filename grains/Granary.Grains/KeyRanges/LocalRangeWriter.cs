@@ -1,9 +1,9 @@
 using System.Diagnostics.Metrics;
 using Google.Protobuf;
 using Granary.Grains.Tracing;
-using Granary.Log.Commits;
 using Granary.Mvcc.Auth;
 using Granary.Protos;
+using Granary.Replication.Commits;
 using Granary.Storage.Replicas;
 
 namespace Granary.Grains.KeyRanges;

@@ -1,5 +1,5 @@
 using System.Collections.Concurrent;
-using Granary.Log.Commits;
+using Granary.Replication.Commits;
 using Granary.Storage.Replicas;
 using Orleans;
 

@@ -1,7 +1,7 @@
 using Google.Protobuf;
-using Granary.Log.Commits;
 using Granary.Mvcc.Errors;
 using Granary.Mvcc.Evaluation;
+using Granary.Replication.Commits;
 
 namespace Granary.Grains.KeyRanges;
 

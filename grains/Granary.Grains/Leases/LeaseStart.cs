@@ -1,4 +1,4 @@
-using Granary.Log.Commits;
+using Granary.Replication.Roles;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
 

@@ -1,5 +1,5 @@
 using Granary.Grains.KeyRanges;
-using Granary.Log.Commits;
+using Granary.Replication.Roles;
 using Orleans.Runtime;
 
 namespace Granary.Grains.Placement;

@@ -1,6 +1,7 @@
-using Granary.Log.Commits;
 using Granary.Mvcc.Auth;
 using Granary.Protos;
+using Granary.Replication.Commits;
+using Granary.Replication.Roles;
 using Granary.Storage.Replicas;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;

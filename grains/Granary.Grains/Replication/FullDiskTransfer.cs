@@ -1,4 +1,4 @@
-using Granary.Log.Engines.Postgres;
+using Granary.Replication.Roles;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
 using Orleans.Runtime;

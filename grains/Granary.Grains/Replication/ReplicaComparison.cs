@@ -1,4 +1,4 @@
-using Granary.Log.Commits;
+using Granary.Replication.Roles;
 using Granary.Storage.Replicas;
 using Microsoft.Extensions.Logging;
 using Orleans.Runtime;

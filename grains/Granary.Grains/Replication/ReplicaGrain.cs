@@ -1,5 +1,6 @@
 using Granary.Grains.Placement;
-using Granary.Log.Commits;
+using Granary.Replication.Commits;
+using Granary.Replication.Roles;
 using Granary.Storage.Replicas;
 using Orleans.Concurrency;
 using Orleans.GrainDirectory;

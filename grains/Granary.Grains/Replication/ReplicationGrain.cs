@@ -1,7 +1,7 @@
 using Granary.Grains.KeyRanges;
 using Granary.Grains.Placement;
-using Granary.Log.Commits;
-using Granary.Log.Engines.Postgres;
+using Granary.Replication.Commits;
+using Granary.Replication.Engines;
 using Granary.Storage.Replicas;
 using Orleans.Concurrency;
 using Orleans.GrainDirectory;

@@ -1,6 +1,6 @@
 using Granary.Grains.KeyRanges;
-using Granary.Log.Commits;
-using Granary.Log.Engines.Postgres;
+using Granary.Replication.Engines;
+using Granary.Replication.Roles;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
 

@@ -1,8 +1,8 @@
 using Granary.Grains.Placement;
-using Granary.Log.Commits;
 using Granary.Mvcc.Auth;
 using Granary.Mvcc.Errors;
 using Granary.Protos;
+using Granary.Replication.Roles;
 using Granary.Storage.Replicas;
 using Granary.Streams;
 using Microsoft.Extensions.Logging;

@@ -1,8 +1,8 @@
 using System.CommandLine;
-using Granary.Log.Engines.Embedded;
-using Granary.Log.Migrations;
-using Granary.Server.Configuration;
-using Granary.Server.Hosting;
+using Granary.Hosting.Configuration;
+using Granary.Hosting.Data;
+using Granary.Log.Segments;
+using Granary.Replication.Migrations;
 using Granary.Storage.Replicas;
 using Granary.Storage.Stores.Rocks;
 

@@ -1,9 +1,9 @@
-using Granary.Log.Engines.Embedded;
-using Granary.Log.Migrations;
-using Granary.Server.Configuration;
+using Granary.Files;
+using Granary.Hosting.Configuration;
+using Granary.Log.Segments;
+using Granary.Replication.Migrations;
 using Granary.Server.Import;
 using Granary.Storage.Bolt;
-using Granary.Storage.Migrations;
 using Granary.Storage.Snapshots;
 using Granary.Storage.Stores.Rocks;
 using Grpc.Core;

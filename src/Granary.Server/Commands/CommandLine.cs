@@ -1,7 +1,9 @@
 using System.CommandLine;
 using System.CommandLine.Help;
-using Granary.Server.Configuration;
-using Granary.Server.Hosting;
+using Granary.Api;
+using Granary.Hosting;
+using Granary.Hosting.Configuration;
+using Granary.Hosting.Logging;
 
 namespace Granary.Server.Commands;
 

@@ -1,7 +1,7 @@
 using System.CommandLine;
 using System.CommandLine.Help;
 using System.CommandLine.Invocation;
-using Granary.Server.Configuration;
+using Granary.Hosting.Configuration;
 
 namespace Granary.Server.Commands;
 

@@ -1,4 +1,4 @@
-using Granary.Server.Hosting;
+using Granary.Hosting.Data;
 using Granary.Storage.Snapshots;
 using Granary.Storage.Stores.Rocks;
 

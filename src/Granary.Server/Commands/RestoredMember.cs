@@ -1,5 +1,5 @@
 using System.CommandLine;
-using Granary.Server.Configuration;
+using Granary.Hosting.Configuration;
 
 namespace Granary.Server.Commands;
 

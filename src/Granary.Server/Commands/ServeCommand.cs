@@ -1,7 +1,8 @@
 using System.CommandLine;
 using System.CommandLine.Parsing;
-using Granary.Server.Configuration;
-using Granary.Server.Hosting;
+using Granary.Hosting;
+using Granary.Hosting.Configuration;
+using Granary.Hosting.Logging;
 
 namespace Granary.Server.Commands;
 

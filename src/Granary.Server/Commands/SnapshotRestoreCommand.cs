@@ -1,6 +1,6 @@
 using System.CommandLine;
-using Granary.Server.Configuration;
-using Granary.Server.Hosting;
+using Granary.Hosting.Configuration;
+using Granary.Hosting.Data;
 using Granary.Storage.Snapshots;
 
 namespace Granary.Server.Commands;

@@ -1,8 +1,9 @@
 using System.CommandLine;
 using Google.Protobuf;
+using Granary.Api;
+using Granary.Hosting.Configuration;
 using Granary.Mvcc.Errors;
 using Granary.Protos;
-using Granary.Server.Configuration;
 using Granary.Server.Import;
 using Grpc.Core;
 using Grpc.Health.V1;

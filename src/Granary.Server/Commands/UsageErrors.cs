@@ -1,6 +1,6 @@
 using System.CommandLine;
-using Granary.Log.Engines.Postgres.ConnectionStrings;
-using Granary.Server.Configuration;
+using Granary.Hosting.Configuration;
+using Granary.Replication.Postgres.ConnectionStrings;
 
 namespace Granary.Server.Commands;
 

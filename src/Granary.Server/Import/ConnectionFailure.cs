@@ -1,6 +1,6 @@
 using System.Net.Sockets;
 using System.Security.Authentication;
-using Granary.Server.Configuration;
+using Granary.Hosting.Configuration;
 using Grpc.Core;
 
 namespace Granary.Server.Import;

@@ -1,6 +1,6 @@
+using Granary.Hosting.Data;
 using Granary.Protos;
 using Granary.Server.Commands;
-using Granary.Server.Hosting;
 using Granary.Storage.Snapshots;
 using Granary.Storage.Stores.Rocks;
 using Grpc.Core;

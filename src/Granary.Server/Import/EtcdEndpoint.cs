@@ -1,9 +1,9 @@
 using System.Net.Security;
 using System.Security.Cryptography.X509Certificates;
 using Granary.Client.Connections;
+using Granary.Hosting.Configuration;
+using Granary.Hosting.Tls;
 using Granary.Protos;
-using Granary.Server.Configuration;
-using Granary.Server.Tls;
 using Grpc.Core;
 using Grpc.Core.Interceptors;
 using Grpc.Net.Client;

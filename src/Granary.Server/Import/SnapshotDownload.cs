@@ -1,6 +1,6 @@
+using Granary.Files;
 using Granary.Protos;
 using Granary.Server.Commands;
-using Granary.Storage;
 using Granary.Storage.Snapshots;
 using Grpc.Core;
 

@@ -2,11 +2,12 @@ using System.Diagnostics;
 using System.Runtime.CompilerServices;
 using System.Threading.Channels;
 using Google.Protobuf;
+using Granary.Api.Calls;
+using Granary.Api.Services;
 using Granary.Client;
 using Granary.Client.Connections;
 using Granary.Mvcc.Auth;
 using Granary.Protos;
-using Granary.Server.Facade;
 using Grpc.Core;
 using Orleans.Runtime;
 

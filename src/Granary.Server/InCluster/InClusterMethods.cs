@@ -1,12 +1,14 @@
 using Google.Protobuf;
+using Granary.Api.Audit;
+using Granary.Api.Calls;
+using Granary.Api.Metrics;
+using Granary.Api.Pipeline;
+using Granary.Api.Services;
 using Granary.Client.Connections;
-using Granary.Log.Commits;
+using Granary.Hosting.Configuration;
 using Granary.Mvcc.Errors;
 using Granary.Protos;
-using Granary.Server.Audit;
-using Granary.Server.Configuration;
-using Granary.Server.Facade;
-using Granary.Server.Metrics;
+using Granary.Replication.Roles;
 using Grpc.Core;
 using Grpc.Core.Interceptors;
 

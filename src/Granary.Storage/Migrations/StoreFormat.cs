@@ -1,3 +1,4 @@
+using Granary.Files;
 using Granary.Storage.Replicas;
 using Granary.Storage.Stores.Rocks;
 

@@ -1,8 +1,8 @@
 using System.Diagnostics;
 using Google.Protobuf;
+using Granary.Files;
 using Granary.Mvcc.Evaluation;
 using Granary.Mvcc.Keys;
-using Granary.Storage.Checksums;
 
 namespace Granary.Storage.Replicas;
 

@@ -1,5 +1,5 @@
+using Granary.Files;
 using Granary.Storage.Bolt;
-using Granary.Storage.Checksums;
 
 namespace Granary.Storage.Snapshots;
 

@@ -1,7 +1,7 @@
 using Google.Protobuf;
-using Granary.Log.Commits;
 using Granary.Mvcc.Evaluation;
 using Granary.Protos;
+using Granary.Replication.Roles;
 using Granary.Storage.Replicas;
 using Granary.Testing;
 using Microsoft.Extensions.Logging.Abstractions;

@@ -1,6 +1,4 @@
 using System.Buffers;
-using Granary.Log.Engines;
-using Granary.Log.Engines.Memory;
 using Granary.Storage.Replicas;
 
 namespace Granary.Log.Tests.Commits;

@@ -1,4 +1,4 @@
-using Granary.Storage.Checksums;
+using Granary.Files;
 
 namespace Granary.Log.Tests.Embedded;
 

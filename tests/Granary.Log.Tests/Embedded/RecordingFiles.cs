@@ -1,4 +1,4 @@
-using Granary.Log.Engines.Embedded;
+using Granary.Log.Segments;
 
 namespace Granary.Log.Tests.Embedded;
 

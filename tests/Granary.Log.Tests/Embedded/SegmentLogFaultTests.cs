@@ -1,5 +1,3 @@
-using Granary.Log.Engines;
-
 namespace Granary.Log.Tests.Embedded;
 
 public sealed class SegmentLogFaultTests : IDisposable

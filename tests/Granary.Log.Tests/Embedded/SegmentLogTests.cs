@@ -1,5 +1,5 @@
 using System.Buffers;
-using Granary.Log.Engines.Embedded;
+using Granary.Log.Segments;
 
 namespace Granary.Log.Tests.Embedded;
 

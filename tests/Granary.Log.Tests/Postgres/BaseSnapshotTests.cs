@@ -1,6 +1,7 @@
-using Granary.Log.Commits;
-using Granary.Log.Engines.Postgres;
 using Granary.Protos;
+using Granary.Replication.Engines;
+using Granary.Replication.Postgres;
+using Granary.Replication.Roles;
 using Granary.Storage.Replicas;
 using Granary.Storage.Snapshots;
 using Granary.Storage.Stores;

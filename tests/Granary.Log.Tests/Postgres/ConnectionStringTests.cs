@@ -1,4 +1,4 @@
-using Granary.Log.Engines.Postgres.ConnectionStrings;
+using Granary.Replication.Postgres.ConnectionStrings;
 using Npgsql;
 
 namespace Granary.Log.Tests.Postgres;

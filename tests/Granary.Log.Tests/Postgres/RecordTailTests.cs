@@ -1,4 +1,4 @@
-using Granary.Log.Engines.Postgres;
+using Granary.Replication.Engines;
 
 namespace Granary.Log.Tests.Postgres;
 

@@ -2,8 +2,8 @@ using System.CommandLine;
 using System.CommandLine.Parsing;
 using System.Text.Json;
 using System.Text.Json.Serialization;
+using Granary.Hosting.Configuration;
 using Granary.Server.Commands;
-using Granary.Server.Configuration;
 
 namespace Granary.Server.Tests.Releases;
 

@@ -2,8 +2,8 @@ using System.Globalization;
 using System.Net.WebSockets;
 using System.Text;
 using Google.Protobuf;
+using Granary.Api.Pipeline;
 using Granary.Protos;
-using Granary.Server.Facade;
 using Grpc.Core;
 
 namespace Granary.Server.Tests.Releases;

@@ -1,3 +1,5 @@
+using Granary.Files;
+
 namespace Granary.Storage.Snapshots.Ordering;
 
 /// <summary>

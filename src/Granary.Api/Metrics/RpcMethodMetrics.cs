@@ -1,0 +1,62 @@
+using Grpc.Core;
+
+namespace Granary.Api.Metrics;
+
+/// <summary>
+/// The counters of one gRPC method. They are plain integers, not instruments: updated by every call, and read on demand.
+/// </summary>
+internal sealed class RpcMethodMetrics(string service, string method, string type, bool isStream)
+{
+    private static readonly int Codes = Enum.GetValues<StatusCode>().Length;
+
+    private readonly long[] _handled = new long[Codes];
+    private long _started;
+    private long _inCluster;
+    private long _received;
+    private long _sent;
+    private volatile DurationCounts? _durations;
+
+    public string Service => service;
+
+    public string Method => method;
+
+    /// <summary>unary, client_stream, server_stream or bidi_stream.</summary>
+    public string Type => type;
+
+    public bool IsStream => isStream;
+
+    public long Started => Interlocked.Read(ref _started);
+
+    /// <summary>The calls of clients, plus the in-process calls of grains and services, which are not RPCs.</summary>
+    public long Calls => Started + Interlocked.Read(ref _inCluster);
+
+    public long MessagesReceived => isStream ? Interlocked.Read(ref _received) : Started;
+
+    public long MessagesSent => isStream ? Interlocked.Read(ref _sent) : Handled(StatusCode.OK);
+
+    public long Handled(StatusCode code) => Interlocked.Read(ref _handled[(int)code]);
+
+    /// <summary>Starts recording the durations of its calls, unless that has already started.</summary>
+    public DurationCounts Measure() => _durations ??= new DurationCounts();
+
+    public void CountDuration(TimeSpan duration) => _durations?.Add(duration);
+
+    /// <summary>Counts a call from within this process that has ended.</summary>
+    public void CountInCluster(TimeSpan duration)
+    {
+        Interlocked.Increment(ref _inCluster);
+        CountDuration(duration);
+    }
+
+    public void CountStarted() => Interlocked.Increment(ref _started);
+
+    public void CountHandled(StatusCode code)
+    {
+        var index = (int)code;
+        Interlocked.Increment(ref _handled[index >= 0 && index < Codes ? index : (int)StatusCode.Unknown]);
+    }
+
+    public void CountReceived() => Interlocked.Increment(ref _received);
+
+    public void CountSent() => Interlocked.Increment(ref _sent);
+}

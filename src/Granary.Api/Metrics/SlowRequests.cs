@@ -1,0 +1,31 @@
+using Granary.Hosting.Configuration;
+using Granary.Replication;
+using Grpc.Core;
+
+namespace Granary.Api.Metrics;
+
+/// <summary>Logs unary calls that exceed --warning-unary-request-duration, and ranges that exceed --warning-apply-duration, as etcd does.</summary>
+internal sealed partial class SlowRequests(ServerOptions options, ILogger<SlowRequests> logger)
+{
+    private readonly MessageThrottle _throttle = new();
+    private readonly TimeSpan _lowerThreshold = TimeSpan.FromTicks(Math.Min(options.WarningApplyDuration.Ticks, options.WarningUnaryRequestDuration.Ticks));
+
+    public void Check(RpcMethodMetrics method, TimeSpan duration, StatusCode code, HttpContext context)
+    {
+        // Lock and Campaign wait by design.
+        if (duration <= _lowerThreshold || method.IsStream || method.Method is "Lock" or "Campaign")
+        {
+            return;
+        }
+
+        var threshold = method.Method == "Range" ? _lowerThreshold : options.WarningUnaryRequestDuration;
+        if (duration > threshold && _throttle.TryPass(out var suppressed))
+        {
+            var remote = context.Connection.RemoteIpAddress is { } address ? new System.Net.IPEndPoint(address, context.Connection.RemotePort).ToString() : "a local client";
+            LogSlow(logger, method.Service, method.Method, remote, duration.TotalMilliseconds, threshold.TotalMilliseconds, code, suppressed);
+        }
+    }
+
+    [LoggerMessage(1, LogLevel.Warning, "request took too long: /{Service}/{Method} from {Remote} took {Milliseconds:0.###} ms, expected at most {Expected:0.###} ms, status {Code}{Suppressed}")]
+    private static partial void LogSlow(ILogger logger, string service, string method, string remote, double milliseconds, double expected, StatusCode code, string suppressed);
+}

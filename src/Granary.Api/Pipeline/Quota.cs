@@ -1,0 +1,121 @@
+using Google.Protobuf;
+using Google.Protobuf.Collections;
+using Granary.Api.Routing;
+using Granary.Hosting.Configuration;
+using Granary.Mvcc.Auth;
+using Granary.Mvcc.Errors;
+using Granary.Protos;
+using Granary.Storage.Replicas;
+
+namespace Granary.Api.Pipeline;
+
+/// <summary>
+/// Enforces the storage quota. A request that would reach it raises the alarm, which rejects all writes that need space until it is disarmed.
+/// </summary>
+internal sealed partial class Quota(
+    Replica replica, Alarms alarms, LocalMember member, ServerOptions options, TimeProvider time, ILogger<Quota> logger)
+{
+    // The estimated overhead of a key-value, and the estimated size of a lease.
+    private const int KeyValueBytes = 256;
+    private const int LeaseBytes = 64;
+
+    // Measuring the store costs more than a write. Between measurements, the estimate grows by the cost of each admitted request.
+    private static readonly TimeSpan SizeAge = TimeSpan.FromMilliseconds(100);
+
+    private long _sizeBytes;
+
+    // Only one of the concurrent requests that find the store full raises the alarm.
+    private bool _isRaising;
+    private long _measuredAt = long.MinValue;
+
+    public static long CostOf(PutRequest request) => request.Key.Length + request.Value.Length + KeyValueBytes;
+
+    public static long CostOf(TxnRequest request) => Math.Max(CostOf(request.Success), CostOf(request.Failure));
+
+    public static long CostOf(LeaseGrantRequest _) => LeaseBytes;
+
+    /// <param name="cost">Bytes that a request may add to the store.</param>
+    /// <exception cref="EtcdException">They would exceed the quota.</exception>
+    public ValueTask Check(long cost)
+    {
+        if (cost == 0)
+        {
+            return default;
+        }
+
+        if (options.QuotaBackendBytes <= 0)
+        {
+            return default;
+        }
+
+        if (SizeBytes() + cost >= options.QuotaBackendBytes
+            && (replica.State.HasAlarm(AlarmType.Nospace) || Measure() + cost >= options.QuotaBackendBytes))
+        {
+            return Refuse();
+        }
+
+        Interlocked.Add(ref _sizeBytes, cost);
+        return default;
+    }
+
+    private async ValueTask Refuse()
+    {
+        if (!replica.State.HasAlarm(AlarmType.Nospace) && Interlocked.Exchange(ref _isRaising, true) is false)
+        {
+            Log.Exceeded(logger, Interlocked.Read(ref _sizeBytes), options.QuotaBackendBytes);
+            try
+            {
+                await alarms.Raise(member.Id, AlarmType.Nospace, Caller.Server);
+            }
+            finally
+            {
+                Volatile.Write(ref _isRaising, false);
+            }
+        }
+
+        throw new EtcdException(EtcdError.NoSpace);
+    }
+
+    private long SizeBytes()
+    {
+        var now = time.GetTimestamp();
+        var measured = Interlocked.Read(ref _measuredAt);
+        if ((measured == long.MinValue || time.GetElapsedTime(measured, now) > SizeAge)
+            && Interlocked.CompareExchange(ref _measuredAt, now, measured) == measured)
+        {
+            return Measure();
+        }
+
+        return Interlocked.Read(ref _sizeBytes);
+    }
+
+    private long Measure()
+    {
+        var size = replica.Store.SizeBytes;
+        Interlocked.Exchange(ref _sizeBytes, size);
+        return size;
+    }
+
+    private static long CostOf(RepeatedField<RequestOp> branch)
+    {
+        var cost = 0L;
+        foreach (var op in branch)
+        {
+            cost += op.RequestCase switch
+            {
+                RequestOp.RequestOneofCase.RequestPut => CostOf(op.RequestPut),
+                RequestOp.RequestOneofCase.RequestTxn => CostOf(op.RequestTxn),
+                _ => 0,
+            };
+        }
+
+        return cost;
+    }
+
+    private static partial class Log
+    {
+        [LoggerMessage(1, LogLevel.Error,
+            "The store has {SizeBytes} bytes and its quota is {QuotaBytes}: rejecting writes that need space. Compact, defragment, then disarm the alarm.")]
+        public static partial void Exceeded(ILogger logger, long sizeBytes, long quotaBytes);
+    }
+}

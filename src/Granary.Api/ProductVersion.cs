@@ -1,0 +1,21 @@
+using System.Reflection;
+
+namespace Granary.Api;
+
+/// <summary>Which version this is, and which etcd it stands in for.</summary>
+internal static class ProductVersion
+{
+    /// <summary>The etcd version that is reported to clients, which parse it to detect features.</summary>
+    public const string Etcd = "3.6.14";
+
+    /// <summary>The version that all members can work at, numbers only.</summary>
+    public const string EtcdCluster = "3.6.0";
+
+    public const string EtcdStorage = "3.6.0";
+
+    /// <summary>A Status call with this metadata key receives Granary's version under the same key in its trailers.</summary>
+    public const string MetadataKey = "granary-version";
+
+    public static string Granary { get; } =
+        typeof(ProductVersion).Assembly.GetCustomAttribute<AssemblyInformationalVersionAttribute>()!.InformationalVersion.Split('+')[0];
+}

@@ -1,0 +1,48 @@
+using Granary.Mvcc.Auth;
+using Granary.Protos;
+using Granary.Replication.Commits;
+using Granary.Storage.Replicas;
+
+namespace Granary.Api.Routing;
+
+/// <summary>
+/// Lists, raises and disarms the alarms of all members. An active alarm applies to every member, regardless of which one raised it. A
+/// full disk is also reported as an alarm, for as long as it is full, although that alarm cannot be stored.
+/// </summary>
+internal sealed class Alarms(Replica replica, ICommitLog log, LeaderCalls leaders, GrainRouter router, LocalMember member)
+{
+    /// <summary>The active alarms, optionally of one kind only.</summary>
+    public IEnumerable<AlarmMember> Up(AlarmType kind = AlarmType.None)
+    {
+        var state = replica.State;
+        AlarmMember[] ofDisk = log.Shortage is null ? [] : [new AlarmMember { MemberID = member.Id, Alarm = AlarmType.Nospace }];
+        return state.Alarms.Select(alarm => alarm.Clone()).Union(ofDisk).Where(alarm => kind == AlarmType.None || alarm.Alarm == kind);
+    }
+
+    public async Task<AlarmMember> Raise(ulong owner, AlarmType kind, Caller caller)
+    {
+        var alarm = new AlarmMember { MemberID = owner, Alarm = kind };
+        await Set(alarm, isUp: true, caller);
+        return alarm;
+    }
+
+    /// <summary>Disarms exactly this alarm; returns null if it is not active.</summary>
+    public async Task<AlarmMember?> Disarm(ulong owner, AlarmType kind, Caller caller)
+    {
+        var alarm = new AlarmMember { MemberID = owner, Alarm = kind };
+        if (!replica.State.Alarms.Contains(alarm))
+        {
+            return null;
+        }
+
+        await Set(alarm, isUp: false, caller);
+        return alarm;
+    }
+
+    private async Task Set(AlarmMember alarm, bool isUp, Caller caller)
+    {
+        var leader = await leaders.Reach(CancellationToken.None);
+        var index = await leaders.Written(leader, router.Keyspace(leader).SetAlarm(alarm, isUp, caller));
+        await leaders.SeenIndex(leader, index, CancellationToken.None);
+    }
+}

@@ -1,0 +1,113 @@
+using Granary.Grains.KeyRanges;
+using Granary.Grains.Replication;
+using Granary.Hosting.Configuration;
+using Granary.Mvcc.Errors;
+using Granary.Replication.Commits;
+using Granary.Replication.Roles;
+using Orleans.Runtime;
+
+namespace Granary.Api.Routing;
+
+/// <summary>
+/// Makes a linearizable read on a follower wait until the follower has every write that was acknowledged before the read arrived. All waiting reads share one
+/// read index request to the leader. A read that arrives while a request is in flight waits for the next one.
+/// </summary>
+internal sealed class ReadBarrier(ILeadership leadership, ICommitLog log, IGrainFactory grains, ServerOptions options)
+{
+    private static readonly TimeSpan RetryInterval = TimeSpan.FromMilliseconds(20);
+
+    // A barrier is one round trip to the leader.
+    private const long SlowMilliseconds = 100;
+
+    private readonly TimeSpan _timeout = options.WriteTimeout ?? TimeSpan.Zero;
+    private readonly Lock _gate = new();
+    private Task _running = Task.CompletedTask;
+    private Task? _next;
+    private long _slow;
+    private long _failed;
+
+    /// <summary>The number of slow read index requests.</summary>
+    public long SlowCount => Interlocked.Read(ref _slow);
+
+    /// <summary>The number of read index requests that timed out.</summary>
+    public long FailedCount => Interlocked.Read(ref _failed);
+
+    /// <exception cref="EtcdException">No leader responded in time.</exception>
+    public async Task Pass(CancellationToken cancellationToken)
+    {
+        Task pass;
+        lock (_gate)
+        {
+            pass = _running.IsCompleted ? _running = Task.Run(Ask, CancellationToken.None) : _next ??= AskAfter(_running);
+        }
+
+        try
+        {
+            await pass.WaitAsync(_timeout, cancellationToken);
+        }
+        catch (TimeoutException)
+        {
+            // Waiting for the previous request also counts toward this read's timeout.
+            throw new EtcdException(EtcdError.Timeout);
+        }
+    }
+
+    private async Task AskAfter(Task before)
+    {
+        await before.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing | ConfigureAwaitOptions.ForceYielding);
+        lock (_gate)
+        {
+            (_running, _next) = (_next!, null);
+        }
+
+        await Ask();
+    }
+
+    private async Task Ask()
+    {
+        using var timeout = new CancellationTokenSource(_timeout);
+        var start = Environment.TickCount64;
+        try
+        {
+            while (!await TryAsk(timeout.Token))
+            {
+                await Task.Delay(RetryInterval, timeout.Token);
+            }
+        }
+        catch (OperationCanceledException) when (timeout.IsCancellationRequested)
+        {
+            Interlocked.Increment(ref _failed);
+            throw new EtcdException(EtcdError.Timeout);
+        }
+
+        if (Environment.TickCount64 - start > SlowMilliseconds)
+        {
+            Interlocked.Increment(ref _slow);
+        }
+    }
+
+    private async Task<bool> TryAsk(CancellationToken timeout)
+    {
+        var leader = await leadership.WaitForLeader(timeout);
+        if (leader.IsOwn)
+        {
+            await log.ConfirmLeadership(timeout);
+            return true;
+        }
+
+        using var either = CancellationTokenSource.CreateLinkedTokenSource(timeout, leader.Over);
+        try
+        {
+            var index = await grains.GetGrain<IReplicationGrain>(KeyRangeGrainKey.OfKeyspace(leader.Term)).ReadIndex(either.Token);
+            await leadership.WaitForApplied(index, either.Token);
+            return true;
+        }
+        catch (Exception exception) when (!timeout.IsCancellationRequested
+            && (exception is OrleansException or TimeoutException or OperationCanceledException || exception is EtcdException { Error: var error } && error == EtcdError.LeaderChanged))
+        {
+            // A read changes nothing, so it is safe to retry on the next leader.
+            leadership.ReportUnreachable(leader);
+            return false;
+        }
+    }
+}

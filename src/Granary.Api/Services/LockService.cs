@@ -1,0 +1,83 @@
+using Google.Protobuf;
+using Granary.Api.Calls;
+using Granary.Api.Identity;
+using Granary.Api.Routing;
+using Granary.Mvcc.Auth;
+using Granary.Mvcc.Errors;
+using Granary.Mvcc.Evaluation;
+using Granary.Protos;
+using Granary.Protos.Concurrency;
+using Grpc.Core;
+
+namespace Granary.Api.Services;
+
+/// <summary>The Lock service: a lock belongs to the oldest key below its name, for as long as that key's lease lives.</summary>
+internal sealed class LockService(Callers callers, Keyspace keyspace, KvService kv, ContenderQueue contenders, LongRunningCalls longRunning, ConcurrencyErrors errors) : Protos.Concurrency.Lock.LockBase
+{
+    public override async Task<LockResponse> Lock(LockRequest request, ServerCallContext context)
+    {
+        try
+        {
+            using var ended = longRunning.Begin(context);
+            var cancellationToken = ended.Token;
+            var caller = callers.Of(context);
+            var lease = await contenders.Lease(request.Lease, caller, cancellationToken);
+            var key = ContenderQueue.Key(request.Name, lease);
+
+            // A client that supplies its own lease may already hold the lock.
+            var isNew = request.Lease == 0;
+            try
+            {
+                var entered = await contenders.Enter(request.Name, key, ByteString.Empty, lease, caller, cancellationToken);
+                isNew = true;
+                if (request.Lease == 0)
+                {
+                    // No retry can share a lease that was granted for this call.
+                    cancellationToken.ThrowIfCancellationRequested();
+                }
+
+                return await Acquire(request.Name, key, entered, () => callers.Of(context), cancellationToken);
+            }
+            catch when (isNew)
+            {
+                // Remove the key, so that other clients do not wait for a caller that is gone.
+                await keyspace.DeleteRange(new DeleteRangeRequest { Key = key }, caller, CancellationToken.None);
+                throw;
+            }
+        }
+        catch (Exception exception)
+        {
+            throw await errors.Map(exception, context);
+        }
+    }
+
+    public override async Task<UnlockResponse> Unlock(UnlockRequest request, ServerCallContext context)
+    {
+        var own = new DeleteRangeRequest { Key = request.Key };
+        try
+        {
+            EtcdException.ThrowIf(RequestChecks.Check(own));
+            var deleted = await kv.DeleteRange(own, callers.Of(context), context.CancellationToken);
+            return new UnlockResponse { Header = deleted.Header };
+        }
+        catch (Exception exception)
+        {
+            throw await errors.Map(exception, context);
+        }
+    }
+
+    private async Task<LockResponse> Acquire(ByteString name, ByteString key, TxnResponse entered, Func<Caller> findCaller, CancellationToken cancellationToken)
+    {
+        var createRevision = entered.Succeeded ? entered.Header.Revision : entered.Responses[0].ResponseRange.Kvs[0].CreateRevision;
+        if (ContenderQueue.IsFirst(entered, createRevision))
+        {
+            return new LockResponse { Header = entered.Header, Key = key };
+        }
+
+        await contenders.ForTurn(name, createRevision, findCaller, cancellationToken);
+        var own = await keyspace.Range(new RangeRequest { Key = key }, findCaller(), cancellationToken);
+        return own.Kvs.Count > 0
+            ? new LockResponse { Header = own.Header, Key = key }
+            : throw ConcurrencyErrors.Of("mutex: session is expired");
+    }
+}

@@ -1,0 +1,37 @@
+using Granary.Grains.Watches;
+using Granary.Protos;
+
+namespace Granary.Api.Services;
+
+/// <summary>A watcher for the server's own services, such as a lock waiter.</summary>
+internal sealed class OwnWatch(Watches watches, long stream, WatchSendBuffer sendBuffer) : IAsyncDisposable
+{
+    /// <summary>The next response that has events, or null when the watch was canceled: what it needs is compacted, or its caller may not see it.</summary>
+    public async Task<WatchResponse?> Next(CancellationToken cancellationToken)
+    {
+        while (true)
+        {
+            while (sendBuffer.TryTake(out var outgoing, out _, out var hasSpaceAgain))
+            {
+                if (hasSpaceAgain)
+                {
+                    await watches.Hub.Resume(stream);
+                }
+
+                if (outgoing.Response.Canceled)
+                {
+                    return null;
+                }
+
+                if (outgoing.Response.Events.Count > 0)
+                {
+                    return outgoing.Response;
+                }
+            }
+
+            await sendBuffer.WaitToTake(cancellationToken);
+        }
+    }
+
+    public ValueTask DisposeAsync() => watches.Close(stream);
+}

@@ -1,0 +1,138 @@
+using System.Security.Cryptography;
+using System.Threading.Channels;
+using Google.Protobuf;
+using Granary.Api.Calls;
+using Granary.Api.Identity;
+using Granary.Api.Routing;
+using Granary.Hosting.Configuration;
+using Granary.Protos;
+using Granary.Storage.Replicas;
+using Granary.Storage.Snapshots;
+using Grpc.Core;
+
+namespace Granary.Api.Services;
+
+/// <summary>
+/// Serves one Snapshot call: the current state as an etcd database, in blobs, followed by their SHA-256. The state is collected first, by one call at a time
+/// because that takes memory. It is then sent at the client's pace, and the call holds only temporary files.
+/// </summary>
+internal sealed class SnapshotCall(
+    Callers callers, Replica replica, LocalMember member, TemporarySpace space, ServerOptions options, LongRunningCalls longRunning, CallErrors errors) : IDisposable
+{
+    private const int BlobBytes = 64 << 10;
+
+    // Enough for the producer and the sender to work for a while before one waits for the other.
+    private const int Buffers = 16;
+
+    private readonly SemaphoreSlim _gathering = new(1);
+
+    public async Task Run(IServerStreamWriter<SnapshotResponse> target, ServerCallContext context)
+    {
+        using var ends = longRunning.Begin(context);
+        try
+        {
+            callers.Admin(context);
+            using var export = await Gather(ends.Token);
+            await Send(export, target, ends.Token);
+        }
+        catch (Exception exception)
+        {
+            throw await errors.Map(exception, context);
+        }
+    }
+
+    public void Dispose() => _gathering.Dispose();
+
+    private async Task<SnapshotExport> Gather(CancellationToken cancellationToken)
+    {
+        await _gathering.WaitAsync(cancellationToken);
+        try
+        {
+            if (replica.IsDeferredHeldUp)
+            {
+                throw new IOException("the disk is full and a large deletion is waiting for disk space; compact the store to let it finish");
+            }
+
+            using var view = await replica.SettledView(cancellationToken);
+            var self = new SnapshotMember(member.Id, options.Name, options.AdvertisedPeerUrls, options.AdvertiseClientUrls);
+            return await SnapshotExport.Gather(view, self, space, cancellationToken);
+        }
+        catch (IOException exception)
+        {
+            throw new RpcException(new Status(
+                StatusCode.ResourceExhausted, $"a snapshot needs disk space for a temporary file as large as itself: {exception.Message}"));
+        }
+        finally
+        {
+            _gathering.Release();
+        }
+    }
+
+    private static async Task Send(SnapshotExport export, IServerStreamWriter<SnapshotResponse> target, CancellationToken cancellationToken)
+    {
+        using var hash = IncrementalHash.CreateHash(HashAlgorithmName.SHA256);
+        var full = Channel.CreateBounded<ArraySegment<byte>>(Buffers);
+        var empty = Channel.CreateBounded<byte[]>(Buffers);
+        for (var i = 0; i < Buffers; i++)
+        {
+            empty.Writer.TryWrite(new byte[BlobBytes]);
+        }
+
+        // Pages are produced and hashed while earlier ones are being sent.
+        using var ends = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
+        var making = Task.Run(() => Make(export, hash, empty.Reader, full.Writer, ends.Token), CancellationToken.None);
+        try
+        {
+            var left = export.Layout.SizeBytes;
+            await foreach (var blob in full.Reader.ReadAllAsync(cancellationToken))
+            {
+                left -= blob.Count;
+                await Send(blob, left);
+                empty.Writer.TryWrite(blob.Array!);
+            }
+        }
+        finally
+        {
+            await ends.CancelAsync();
+            await making;
+        }
+
+        await Send(hash.GetHashAndReset(), 0);
+
+        // When this completes, the message has been sent or copied, so the blob's buffer can be reused.
+        Task Send(ReadOnlyMemory<byte> blob, long remaining) => target.WriteAsync(
+            new SnapshotResponse
+            {
+                RemainingBytes = (ulong)remaining,
+                Blob = UnsafeByteOperations.UnsafeWrap(blob),
+                Version = ProductVersion.EtcdStorage,
+            },
+            cancellationToken);
+    }
+
+    private static async Task Make(
+        SnapshotExport export, IncrementalHash hash, ChannelReader<byte[]> empty, ChannelWriter<ArraySegment<byte>> full, CancellationToken cancellationToken)
+    {
+        try
+        {
+            while (true)
+            {
+                var buffer = await empty.ReadAsync(cancellationToken);
+                var length = export.Read(ref buffer, BlobBytes);
+                if (length == 0)
+                {
+                    break;
+                }
+
+                hash.AppendData(buffer, 0, length);
+                await full.WriteAsync(new ArraySegment<byte>(buffer, 0, length), cancellationToken);
+            }
+
+            full.Complete();
+        }
+        catch (Exception exception)
+        {
+            full.TryComplete(exception);
+        }
+    }
+}

@@ -1,0 +1,53 @@
+using System.Diagnostics.CodeAnalysis;
+using System.Runtime.CompilerServices;
+using Microsoft.Extensions.Options;
+using Orleans.Configuration;
+using Orleans.Dashboard;
+
+namespace Granary.WebConsole.GrainDashboard;
+
+/// <summary>Adds the Orleans dashboard's data sources to the silo: a grain call filter, and the grains that collect statistics.</summary>
+internal static class GrainDashboardSilo
+{
+    /// <param name="silo">The silo.</param>
+    /// <param name="isAlone">Whether it is the only silo.</param>
+    public static void AddGrainDashboard(this ISiloBuilder silo, bool isAlone)
+    {
+        // A stream of the log would go on after its user has signed out.
+        silo.AddDashboard(static dashboard => dashboard.HideTrace = true);
+
+        // Orleans enables profiling only once. A silo that joins later, or is notified after one that does not respond, would never start.
+        silo.Configure<GrainProfilerOptions>(profiler => profiler.TraceAlways = !isAlone);
+
+        // At its start it calls a grain that may have been on a silo that has died: the ports of clients are not to wait until that is known.
+        var start = silo.Services.Last(static service => service.ServiceType == typeof(IHostedService));
+        silo.Services.Remove(start);
+        silo.Services.AddHostedService(services => new InBackground((IHostedService)start.ImplementationFactory!(services)));
+        if (!RuntimeFeature.IsDynamicCodeSupported)
+        {
+            var profiler = silo.Services.Last(static service => service.ServiceType == typeof(IIncomingGrainCallFilter));
+            silo.Services.Remove(profiler);
+            silo.Services.AddSingleton<IIncomingGrainCallFilter>(services =>
+                new ProfilingByInterface((IIncomingGrainCallFilter)ActivatorUtilities.CreateInstance(services, profiler.ImplementationType!)));
+        }
+    }
+
+    /// <summary>
+    /// Removes the dashboard's grains if it is disabled. Otherwise other silos could place them here, where their services are missing. An embedding
+    /// application may have added the dashboard itself.
+    /// </summary>
+    [UnconditionalSuppressMessage("Trimming", "IL2026", Justification = "Classes are only taken out.")]
+    public static void LeaveOutGrainsOfNoDashboard(this ISiloBuilder silo) =>
+        silo.Services.AddOptions<GrainTypeOptions>().PostConfigure<IServiceProviderIsService>(static (types, services) =>
+        {
+            if (!services.IsService(typeof(IConfigureOptions<DashboardOptions>)))
+            {
+                types.Classes.RemoveWhere(static type => type.Assembly == typeof(DashboardOptions).Assembly);
+            }
+        });
+
+    private sealed class InBackground(IHostedService start) : BackgroundService
+    {
+        protected override Task ExecuteAsync(CancellationToken stoppingToken) => start.StartAsync(stoppingToken);
+    }
+}

@@ -1,0 +1,92 @@
+using System.Globalization;
+using System.Text.Json;
+using Granary.Api.Identity;
+using Granary.Gateway;
+using Granary.Mvcc.Errors;
+
+namespace Granary.WebConsole;
+
+/// <summary>Serves the statistics of the last hour as JSON. With authentication enabled, it requires the root role.</summary>
+internal sealed class HistoryEndpoint(History history, RangeRates ranges, Callers callers, RefusedRequests refused)
+{
+    /// <summary>Below /console/.</summary>
+    public const string Path = "history";
+
+    /// <summary>
+    /// Responds with all samples, or with those after <c>?after=</c>, in Unix milliseconds: their times, and for each name one value per sample,
+    /// null if there was nothing to measure. Then follows the current load of each range: its first key in base64, and reads and writes per
+    /// second. Errors are those of the gateway.
+    /// </summary>
+    public async Task Serve(HttpContext context)
+    {
+        if (!await PlainText.IsGet(context))
+        {
+            return;
+        }
+
+        context.Response.Headers.CacheControl = "no-store";
+        try
+        {
+            callers.Admin(context.Request.Headers);
+        }
+        catch (EtcdException exception)
+        {
+            await refused.Respond(context, exception);
+            return;
+        }
+
+        _ = long.TryParse(context.Request.Query["after"], NumberStyles.None, CultureInfo.InvariantCulture, out var after);
+        var (times, values) = history.After(after);
+        context.Response.ContentType = GatewayErrors.JsonType;
+        await using var json = new Utf8JsonWriter(context.Response.BodyWriter);
+        json.WriteStartObject();
+        json.WriteNumber("intervalMilliseconds", History.Interval.TotalMilliseconds);
+        json.WriteStartArray("times");
+        foreach (var time in times)
+        {
+            json.WriteNumberValue(time);
+        }
+
+        json.WriteEndArray();
+        json.WriteStartObject("series");
+        for (var i = 0; i < History.Names.Count; i++)
+        {
+            json.WriteStartArray(History.Names[i]);
+            for (var at = i; at < values.Length; at += History.Names.Count)
+            {
+                Write(json, values[at]);
+            }
+
+            json.WriteEndArray();
+        }
+
+        json.WriteEndObject();
+        json.WriteStartArray("ranges");
+        foreach (var range in ranges.Latest)
+        {
+            json.WriteStartObject();
+            json.WriteBase64String("start", range.Start.Span);
+            json.WritePropertyName("reads");
+            Write(json, range.Reads);
+            json.WritePropertyName("writes");
+            Write(json, range.Writes);
+            json.WriteEndObject();
+        }
+
+        json.WriteEndArray();
+        json.WriteEndObject();
+        await json.FlushAsync(context.RequestAborted);
+    }
+
+    private static void Write(Utf8JsonWriter json, float value)
+    {
+        if (float.IsNaN(value))
+        {
+            json.WriteNullValue();
+        }
+        else
+        {
+            json.WriteNumberValue(Math.Round((double)value, 3));
+        }
+    }
+}

@@ -1,0 +1,16 @@
+namespace Granary.Hosting.Configuration;
+
+/// <summary>Where the log and the replica are kept.</summary>
+internal enum Engine
+{
+    /// <summary>In files of the data directory.</summary>
+    Embedded,
+
+    /// <summary>In memory only: gone with the process.</summary>
+    Memory,
+
+    /// <summary>
+    /// The log is in PostgreSQL, shared by the members of a cluster, one of which is the leader. The replica is in the data directory.
+    /// </summary>
+    Postgres,
+}

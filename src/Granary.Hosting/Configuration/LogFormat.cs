@@ -1,0 +1,8 @@
+namespace Granary.Hosting.Configuration;
+
+/// <summary>How log lines look.</summary>
+internal enum LogFormat
+{
+    Text,
+    Json,
+}

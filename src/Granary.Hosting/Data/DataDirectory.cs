@@ -1,0 +1,191 @@
+using System.Globalization;
+using System.IO.Enumeration;
+using System.Text;
+using Granary.Files;
+using Granary.Hosting.Configuration;
+using Granary.Log.Segments;
+using Granary.Replication.Migrations;
+using Granary.Storage.Snapshots;
+
+namespace Granary.Hosting.Data;
+
+/// <summary>Where everything of one server is on disk: the log and the store below one directory that only its owner can read.</summary>
+internal sealed class DataDirectory
+{
+    // Marks a directory that is being created, from before its first file until after its last.
+    private const string UnfinishedMark = "unfinished";
+
+    private const string LogName = "log";
+    private const string StoreName = "store";
+    private const string MigrationName = "migration";
+    private const string CertificatesName = "certificates";
+    // Marks the directory of a cluster member, whose log is in the shared database.
+    private const string SharedLogMark = "shared-log";
+
+    private const string DownloadName = "snapshot.db";
+    private const string ProbeName = ".writable";
+
+    // The entries that may exist at any time; any other is foreign. Those on the last line come from the file system, an NFS server, or a crash of a process
+    // with this working directory.
+    private static readonly string[] OwnPatterns =
+    [
+        LogName, StoreName, MigrationName, SharedLogMark, CertificatesName, DirectoryLock.FileName, UnfinishedMark, ProbeName, SnapshotExport.TemporaryFiles,
+        "lost+found", ".nfs*", "core", "core.*",
+    ];
+
+    private DataDirectory(string path) => Path = path;
+
+    public string Path { get; }
+
+    public string Log => System.IO.Path.Combine(Path, LogName);
+
+    public string Store => System.IO.Path.Combine(Path, StoreName);
+
+    public MigrationOptions Migration => new(Store, Log, System.IO.Path.Combine(Path, MigrationName));
+
+    /// <summary>Whether <see cref="Open"/> found data of an earlier release, or an interrupted migration.</summary>
+    public bool NeedsMigration { get; private init; }
+
+    /// <summary>Whether there is a log of the embedded engine.</summary>
+    public bool HasLog => Directory.Exists(Log);
+
+    /// <summary>Whether the log is not here, but in a database.</summary>
+    public bool SharesLog => File.Exists(SharedLogFile);
+
+    /// <summary>The ID with which this directory last joined a cluster, or null.</summary>
+    public ulong? MemberId => SharesLog && ulong.TryParse(File.ReadAllText(SharedLogFile), NumberStyles.HexNumber, CultureInfo.InvariantCulture, out var id) ? id : null;
+
+    private string SharedLogFile => System.IO.Path.Combine(Path, SharedLogMark);
+
+    /// <summary>Marks the directory as a member's, and records the member's ID once it is known.</summary>
+    public void MarkSharedLog(ulong? memberId = null)
+    {
+        if (!SharesLog || (memberId is not null && memberId != MemberId))
+        {
+            // The ID has a fixed width, so that it is replaced by one write and never truncated.
+            using var file = PrivateFiles.Open(SharedLogFile, new FileStreamOptions { Mode = FileMode.OpenOrCreate, Access = FileAccess.Write });
+            file.Write(Encoding.ASCII.GetBytes(memberId?.ToString("x16", CultureInfo.InvariantCulture) ?? ""));
+            file.Flush(flushToDisk: true);
+        }
+    }
+
+    /// <summary>The directory of the server's self-signed certificates.</summary>
+    public static string CertificatesIn(string path) => System.IO.Path.Combine(System.IO.Path.GetFullPath(path), CertificatesName);
+
+    /// <summary>The directory of the server's self-signed peer certificate.</summary>
+    public static string PeerCertificatesIn(string path) => System.IO.Path.Combine(CertificatesIn(path), "peer");
+
+    /// <summary>The file that holds a download until it is loaded, in a directory that is being created.</summary>
+    public string Download => System.IO.Path.Combine(Path, DownloadName);
+
+    /// <exception cref="SettingsException">
+    /// It cannot be made or written to, holds what is not Granary's, or is what an interrupted restore left. Nothing in it was touched then.
+    /// </exception>
+    /// <exception cref="UnsupportedFormatException">A newer release or an unreleased build wrote it. Nothing in it was touched.</exception>
+    /// <exception cref="LogInUseException">Another process is using it.</exception>
+    public static DataDirectory Open(string path)
+    {
+        // The format is checked first: the files of a newer release must be neither written to nor reported as foreign.
+        var needsMigration = Existing(path).InspectFormat();
+        return new DataDirectory(Create(System.IO.Path.GetFullPath(path), OwnPatterns).Path) { NeedsMigration = needsMigration };
+    }
+
+    /// <summary>A directory that is only read.</summary>
+    /// <exception cref="SettingsException">It is what an interrupted restore left.</exception>
+    public static DataDirectory Existing(string path)
+    {
+        RefuseUnfinished(path);
+        return new DataDirectory(System.IO.Path.GetFullPath(path));
+    }
+
+    /// <summary>Creates a directory that cannot be opened until it is marked as finished.</summary>
+    /// <exception cref="SettingsException">It cannot be made or written to, or holds what is not Granary's.</exception>
+    public static DataDirectory BeginUnfinished(string path)
+    {
+        var directory = Create(System.IO.Path.GetFullPath(path), [.. OwnPatterns, DownloadName]);
+        PrivateFiles.WriteAllText(System.IO.Path.Combine(directory.Path, UnfinishedMark), "");
+        return directory;
+    }
+
+    private static void RefuseUnfinished(string path)
+    {
+        if (File.Exists(System.IO.Path.Combine(path, UnfinishedMark)))
+        {
+            throw new SettingsException($"{System.IO.Path.GetFullPath(path)} belongs to a restore or import that is running or was interrupted: remove it, or run that command again");
+        }
+    }
+
+    public void MarkFinished() => File.Delete(System.IO.Path.Combine(Path, UnfinishedMark));
+
+    /// <summary>Takes the lock without creating its file; null if there is no such file, in which case no process holds it.</summary>
+    /// <exception cref="LogInUseException">Another process holds it.</exception>
+    public DirectoryLock? LockForReading() => File.Exists(System.IO.Path.Combine(Path, DirectoryLock.FileName)) ? DirectoryLock.Take(Path) : null;
+
+    private bool InspectFormat()
+    {
+        try
+        {
+            using var held = LockForReading();
+            return DataMigration.IsRequired(Migration);
+        }
+        catch (Exception exception) when (exception is IOException or UnauthorizedAccessException)
+        {
+            throw new SettingsException($"the data directory {Path} cannot be used: {SystemErrors.OfFile(exception, Path)}");
+        }
+    }
+
+    private static DataDirectory Create(string path, string[] ownPatterns)
+    {
+        try
+        {
+            if (File.Exists(path))
+            {
+                throw new SettingsException($"the data directory {path} cannot be used: it is a file");
+            }
+
+            if (Directory.Exists(path))
+            {
+                RejectForeignFiles(path, ownPatterns);
+            }
+            else
+            {
+                PrivateFiles.CreateDirectory(path);
+            }
+
+            var probe = System.IO.Path.Combine(path, ProbeName);
+            File.WriteAllBytes(probe, []);
+            File.Delete(probe);
+        }
+        catch (Exception exception) when (exception is IOException or UnauthorizedAccessException)
+        {
+            throw new SettingsException($"the data directory {path} cannot be used: {SystemErrors.OfFile(exception, path)}");
+        }
+
+        return new DataDirectory(path);
+    }
+
+    /// <summary>Rejects a directory with foreign files. The server would start empty next to them, as if all data had been lost.</summary>
+    private static void RejectForeignFiles(string path, string[] ownPatterns)
+    {
+        var database = System.IO.Path.Combine(path, "member", "snap", "db");
+        if (File.Exists(database))
+        {
+            throw new SettingsException(
+                $"{path} holds the data of an etcd, which Granary cannot open in place. Migrate it into a new directory: " +
+                $"`granary snapshot restore {database} --skip-hash-check --data-dir NEW` when that etcd was stopped by SIGTERM, " +
+                "or `granary import --from HOST:PORT --data-dir NEW` while it runs; then `granary serve --data-dir NEW`");
+        }
+
+        var strangers = Directory.EnumerateFileSystemEntries(path)
+            .Select(static entry => System.IO.Path.GetFileName(entry))
+            .Where(name => !ownPatterns.Any(pattern => FileSystemName.MatchesSimpleExpression(pattern, name, ignoreCase: false)))
+            .Order(StringComparer.Ordinal)
+            .ToList();
+        if (strangers.Count > 0)
+        {
+            var others = strangers.Count == 1 ? "is" : $"and {strangers.Count - 1} more are";
+            throw new SettingsException(
+                $"the data directory {path} is not Granary's alone: {strangers[0]} in it {others} of something else. Choose another directory, or move those files");
+        }
+    }
+}

@@ -1,0 +1,79 @@
+using Granary.Log.Segments;
+using Granary.Replication.Commits;
+using Granary.Storage.Stores;
+
+namespace Granary.Hosting.Data;
+
+/// <summary>
+/// Tracks the free space on the data directory's disk, with a delay of some milliseconds. Three amounts are reserved, so that the store
+/// always has space for what is in the log: the log's own reserve, the size of the next flush, and, for all writes except deletions, the
+/// space to delete the existing data and rewrite the files without it.
+/// </summary>
+internal sealed partial class DiskSpace(string directory, IStore store, TimeProvider time, ILogger logger)
+{
+    // Roughly the most that one RocksDB compaction rewrites. It needs that space before the old files are deleted.
+    private const long MaxRewriteBytes = 512L << 20;
+
+    // Several temporary files grow concurrently, each by less than 1 MiB between checks.
+    private const long TemporaryMarginBytes = 32L << 20;
+
+    // Every write checks the space, so the measurement is cached.
+    private static readonly TimeSpan MaxAge = TimeSpan.FromMilliseconds(10);
+
+    private long _measuredAt = long.MinValue;
+    private volatile DiskCapacity _space = DiskCapacity.Writes;
+
+    public DiskCapacity Room()
+    {
+        var now = time.GetTimestamp();
+        var measured = Interlocked.Read(ref _measuredAt);
+        if ((measured == long.MinValue || time.GetElapsedTime(measured, now) > MaxAge)
+            && Interlocked.CompareExchange(ref _measuredAt, now, measured) == measured)
+        {
+            var (before, space) = (_space, Measure());
+            _space = space;
+            if (space != before)
+            {
+                Tell(space);
+            }
+        }
+
+        return _space;
+    }
+
+    /// <summary>Whether a temporary file may grow without causing writes to be rejected.</summary>
+    public bool HasSpaceForTemporary() => CanRewrite(SpareBytes - TemporaryMarginBytes);
+
+    // The free space beyond the reserve for the log and for flushes.
+    private long SpareBytes => DiskLogFiles.FreeBytes(directory) - SegmentLogOptions.ReservedDiskBytes - store.UnflushedBytes;
+
+    // The store's size is queried only when it matters.
+    private bool CanRewrite(long spareBytes) => spareBytes >= MaxRewriteBytes || spareBytes >= store.SizeBytes;
+
+    private DiskCapacity Measure()
+    {
+        var spare = SpareBytes;
+        return spare < 0 ? DiskCapacity.Compactions : CanRewrite(spare) ? DiskCapacity.Writes : DiskCapacity.Deletions;
+    }
+
+    private void Tell(DiskCapacity space)
+    {
+        if (space.Shortage() is { } shortage)
+        {
+            Log.Short(logger, directory, shortage);
+        }
+        else
+        {
+            Log.Enough(logger, directory);
+        }
+    }
+
+    private static partial class Log
+    {
+        [LoggerMessage(1, LogLevel.Information, "The disk of {Directory} has free space again; all writes are accepted.")]
+        public static partial void Enough(ILogger logger, string directory);
+
+        [LoggerMessage(2, LogLevel.Warning, "Writes that need more space in {Directory} are rejected. {Shortage}")]
+        public static partial void Short(ILogger logger, string directory, string shortage);
+    }
+}

@@ -1,0 +1,47 @@
+using System.Globalization;
+using System.Text;
+using Grpc.Core;
+using Microsoft.AspNetCore.Http.Features;
+
+namespace Granary.Hosting.GrpcTransport;
+
+/// <summary>The status of a gRPC call in its HTTP response.</summary>
+internal static class CallStatus
+{
+    public const string ContentType = "application/grpc";
+    public const string Ok = "0";
+
+    /// <summary>The collection that holds the status: the headers of a trailers-only response, otherwise the trailers.</summary>
+    public static IHeaderDictionary PlaceIn(HttpContext context)
+    {
+        var response = context.Response;
+        return response.HasStarted && response.Headers.GrpcStatus.Count == 0 && context.Features.Get<IHttpResponseTrailersFeature>() is { } end ? end.Trailers : response.Headers;
+    }
+
+    /// <summary>Ends a call with an error, without the gRPC library.</summary>
+    public static void Write(HttpContext context, StatusCode code, string message)
+    {
+        if (!context.Response.HasStarted)
+        {
+            context.Response.ContentType = ContentType;
+        }
+
+        var place = PlaceIn(context);
+        place.GrpcStatus = TextOf(code);
+        place.GrpcMessage = PercentEncode(message);
+    }
+
+    public static string TextOf(StatusCode code) => ((int)code).ToString(CultureInfo.InvariantCulture);
+
+    // Encode only what gRPC requires: Node's clients do not decode an encoded colon.
+    private static string PercentEncode(string message)
+    {
+        var encoded = new StringBuilder(message.Length);
+        foreach (var value in Encoding.UTF8.GetBytes(message))
+        {
+            _ = value is >= (byte)' ' and <= (byte)'~' and not (byte)'%' ? encoded.Append((char)value) : encoded.Append(CultureInfo.InvariantCulture, $"%{value:X2}");
+        }
+
+        return encoded.ToString();
+    }
+}

@@ -1,0 +1,91 @@
+using System.Buffers.Binary;
+using System.IO.Pipelines;
+using Granary.Gateway;
+using Granary.Grains.KeyRanges;
+using Microsoft.AspNetCore.Http.Features;
+
+namespace Granary.Hosting.GrpcTransport;
+
+/// <summary>A response body that is buffered until <see cref="Send"/> transmits it at the client's pace.</summary>
+/// <param name="inner">The body that the client gets.</param>
+/// <param name="reservation">The response's reservation. Its encoded key-values, if any, are appended to the message that the library
+/// writes.</param>
+internal sealed class HeldBody(IHttpResponseBodyFeature inner, ResponseReservation reservation) : IHttpResponseBodyFeature
+{
+    private readonly HoldingWriter _writer = new(inner.Writer, reservation.NewChunks());
+
+    public PipeWriter Writer => _writer;
+
+    public Stream Stream => _writer.AsStream(leaveOpen: true);
+
+    /// <summary>Sends the buffered body, and releases each chunk once it has been written.</summary>
+    /// <exception cref="OperationCanceledException">The client has disconnected, or is not reading.</exception>
+    public async Task Send(HttpContext context)
+    {
+        var keyValues = _writer.Held.Bytes > 0 ? reservation.Pairs : null;
+        if (keyValues is not null)
+        {
+            Lengthen(_writer.Held.Start, keyValues.Bytes);
+        }
+
+        if (await Send(_writer.Held, context) && keyValues is not null)
+        {
+            await Send(keyValues, context);
+        }
+    }
+
+    public void DisableBuffering() => inner.DisableBuffering();
+
+    public Task StartAsync(CancellationToken cancellationToken = default) => inner.StartAsync(cancellationToken);
+
+    public Task SendFileAsync(string path, long offset, long? count, CancellationToken cancellationToken = default) =>
+        throw new NotSupportedException("A gRPC service cannot send files.");
+
+    public Task CompleteAsync() => inner.CompleteAsync();
+
+    // Patches the length in the gRPC frame header, which follows the compression flag byte.
+    private static void Lengthen(Span<byte> message, long bytes)
+    {
+        var length = message[1..];
+        BinaryPrimitives.WriteUInt32BigEndian(length, checked((uint)(BinaryPrimitives.ReadUInt32BigEndian(length) + bytes)));
+    }
+
+    // Returns false if the client accepts no more data.
+    private async Task<bool> Send(ResponseChunks chunks, HttpContext context)
+    {
+        foreach (var chunk in chunks.Take())
+        {
+            var sending = inner.Writer.WriteAsync(chunk, context.RequestAborted).AsTask();
+            await LargeResponses.GetsOn(sending, context);
+            if ((await sending).IsCompleted)
+            {
+                return false;
+            }
+        }
+
+        return true;
+    }
+
+    private sealed class HoldingWriter(PipeWriter outer, ResponseChunks held) : PipeWriter
+    {
+        public ResponseChunks Held => held;
+
+        public override bool CanGetUnflushedBytes => true;
+
+        public override long UnflushedBytes => held.Bytes;
+
+        public override Memory<byte> GetMemory(int sizeHint = 0) => held.GetMemory(sizeHint);
+
+        public override Span<byte> GetSpan(int sizeHint = 0) => held.GetSpan(sizeHint);
+
+        public override void Advance(int bytes) => held.Advance(bytes);
+
+        public override ValueTask<FlushResult> FlushAsync(CancellationToken cancellationToken = default) => new(new FlushResult(false, false));
+
+        public override void CancelPendingFlush()
+        {
+        }
+
+        public override void Complete(Exception? exception = null) => outer.Complete(exception);
+    }
+}

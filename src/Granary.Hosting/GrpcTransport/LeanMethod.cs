@@ -1,0 +1,137 @@
+using System.Buffers;
+using System.Diagnostics;
+using System.IO.Pipelines;
+using Google.Protobuf;
+using Granary.Api.Calls;
+using Granary.Gateway;
+using Grpc.Core;
+
+namespace Granary.Hosting.GrpcTransport;
+
+/// <summary>
+/// Serves the ordinary calls of one unary method without the gRPC library: one small, uncompressed, well-formed message. Every other call goes to the library
+/// with its body unread, so only the library reports malformed requests.
+/// </summary>
+/// <param name="parser">The request parser.</param>
+/// <param name="serve">The service's method.</param>
+/// <param name="errors">Maps the method's exceptions to statuses.</param>
+/// <param name="library">Serves the same method by the library.</param>
+internal sealed class LeanMethod<TRequest, TResponse>(
+    MessageParser<TRequest> parser, UnaryServerMethod<TRequest, TResponse> serve, CallErrors errors, RequestDelegate library)
+    where TRequest : class, IMessage<TRequest>
+    where TResponse : class, IMessage
+{
+    // Far below any request size limit. A larger request gains nothing from this path.
+    private const int MaxMessageBytes = 64 << 10;
+
+    public Task Serve(HttpContext http) => IsOrdinary(http.Request, out var timeout) ? Serve(http, timeout) : library(http);
+
+    /// <param name="request">The request.</param>
+    /// <param name="timeout">Zero if it has none.</param>
+    private static bool IsOrdinary(HttpRequest request, out TimeSpan timeout)
+    {
+        timeout = default;
+        var headers = request.Headers;
+        var limit = headers.GrpcTimeout;
+        return HttpProtocol.IsHttp2(request.Protocol)
+            && headers.ContentType is [CallStatus.ContentType]
+            && headers.GrpcEncoding.Count == 0
+            && (limit.Count == 0 || (GrpcTimeout.TryParse(limit, out timeout) && timeout > TimeSpan.Zero && timeout <= CallDeadline.MaxTimeout));
+    }
+
+    // True until the frame header has arrived and shows otherwise.
+    private static bool MayBeOrdinary(in ReadOnlySequence<byte> body) =>
+        !GrpcFrames.TryReadHeader(body, out var isCompressed, out var size) || (!isCompressed && size <= MaxMessageBytes && body.Length <= GrpcFrames.HeaderBytes + size);
+
+    // The tags that the library gives a call's span.
+    private static void Tag(HttpContext http, StatusCode code) =>
+        Activity.Current?.AddTag("grpc.method", http.Request.Path.Value).AddTag("grpc.status_code", CallStatus.TextOf(code));
+
+    private async Task Serve(HttpContext http, TimeSpan timeout)
+    {
+        using var deadline = timeout == default ? null : new CallDeadline(http, timeout);
+        var call = new LeanCall(http, deadline);
+        TResponse? response = null;
+        RpcException? error = null;
+        if (await Read(http.Request.BodyReader, deadline?.Token ?? default) is { } request)
+        {
+            try
+            {
+                response = await serve(request, call);
+            }
+            catch (Exception exception)
+            {
+                error = await errors.Map(exception, call);
+            }
+        }
+
+        if (deadline?.TryStop() is false)
+        {
+            Tag(http, StatusCode.DeadlineExceeded);
+            await deadline.Expiry!;
+        }
+        else if (response is not null)
+        {
+            Tag(http, StatusCode.OK);
+            http.Response.ContentType = CallStatus.ContentType;
+            await http.Response.StartAsync();
+            GrpcFrames.Write(http.Response.BodyWriter, response);
+            CallStatus.PlaceIn(http).GrpcStatus = CallStatus.Ok;
+        }
+        else if (error is not null)
+        {
+            Tag(http, error.StatusCode);
+            CallStatus.Write(http, error.StatusCode, error.Status.Detail);
+        }
+        else
+        {
+            await library(http);
+        }
+    }
+
+    /// <summary>Takes the request out of the body. Null, and nothing taken, unless the body is one ordinary message and no more.</summary>
+    private async ValueTask<TRequest?> Read(PipeReader body, CancellationToken cancellationToken)
+    {
+        try
+        {
+            for (var examined = 0L; ;)
+            {
+                var read = await body.ReadAsync(cancellationToken);
+                var bytes = read.Buffer;
+                if (!read.IsCompleted && !read.IsCanceled && MayBeOrdinary(bytes))
+                {
+                    examined = bytes.Length;
+                    body.AdvanceTo(bytes.Start, bytes.End);
+                }
+                else if (read.IsCompleted && MayBeOrdinary(bytes) && Parse(bytes) is { } request)
+                {
+                    body.AdvanceTo(bytes.End);
+                    return request;
+                }
+                else
+                {
+                    // Leave the newest bytes unexamined; otherwise the library would wait for more.
+                    body.AdvanceTo(bytes.Start, bytes.GetPosition(examined));
+                    return null;
+                }
+            }
+        }
+        catch (Exception exception) when (exception is IOException or OperationCanceledException)
+        {
+            return null;
+        }
+    }
+
+    private TRequest? Parse(ReadOnlySequence<byte> body)
+    {
+        try
+        {
+            return (TRequest?)GrpcFrames.Read(ref body, parser);
+        }
+        catch (Exception)
+        {
+            // The library parses the message again and reports the error.
+            return null;
+        }
+    }
+}

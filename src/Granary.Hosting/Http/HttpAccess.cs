@@ -1,0 +1,115 @@
+using Granary.Gateway;
+using Granary.Hosting.Configuration;
+using Granary.Hosting.Listening;
+using Granary.Hosting.Tls;
+using Granary.WebConsole;
+using Granary.WebConsole.GrainDashboard;
+using Grpc.Core;
+
+namespace Granary.Hosting.Http;
+
+/// <summary>
+/// Access control for HTTP. Pages of other origins must be allowed by --cors, and host names by --host-whitelist, which protects against DNS rebinding.
+/// </summary>
+/// <param name="options">What is allowed.</param>
+/// <param name="isAuthOn">Whether authentication is enabled.</param>
+internal sealed class HttpAccess(ServerOptions options, Func<bool> isAuthOn)
+{
+    private const string Any = "*";
+
+    // The browser's statement of how the requesting page relates to this server. A page cannot change it.
+    private const string Site = "Sec-Fetch-Site";
+
+    private readonly HashSet<string> _named = [.. options.CorsOrigins ?? []];
+
+    // All origins by default, as in etcd, so that a page can read the endpoints that remain open to it, and the errors of the others.
+    private readonly HashSet<string> _readers = [.. options.CorsOrigins ?? [Any]];
+    private readonly HashSet<string> _hosts = new(options.HostWhitelist, StringComparer.OrdinalIgnoreCase);
+
+    /// <summary>Whether a browser sent the request for a page of another origin that --cors does not allow. Never true for other clients.</summary>
+    public bool IsCrossOrigin(HttpRequest request)
+    {
+        var origin = request.Headers.Origin.ToString();
+        var isForeign = request.Headers[Site].ToString() switch
+        {
+            // Without TLS, browsers send this header only to localhost.
+            "" => origin.Length > 0 && !IsOf(origin, request.Headers.Host),
+            // Also behind a proxy that has changed the host.
+            "same-origin" or "none" => false,
+            _ => true,
+        };
+        return isForeign && !_named.Contains(Any) && !_named.Contains(origin);
+    }
+
+    /// <summary>Sets the CORS headers. True if the request has been handled: it was rejected, or it was a preflight request.</summary>
+    public async ValueTask<bool> Serves(HttpContext context)
+    {
+        // Request.Host would decode Punycode, and throw if that is malformed.
+        var host = new HostString(context.Request.Headers.Host.ToString()).Host;
+        if (context.Features.Get<ListenerFeature>() is not { IsSecure: true } && _hosts.Count > 0 && !_hosts.Contains(Any) && !_hosts.Contains(host) && !_hosts.Contains(Decoded(host)))
+        {
+            context.Response.StatusCode = StatusCodes.Status421MisdirectedRequest;
+            await PlainText.Write(
+                context, $"The host name \"{host}\" is not allowed. Add it to --host-whitelist, or use TLS.\n");
+            return true;
+        }
+
+        // Gateway calls do not carry the client certificate, so its holder would wrongly expect to act as the certificate's user.
+        if (context.Features.Get<CertificateUser>()?.Name is { Length: > 0 } && isAuthOn()
+            && (GatewayRoutes.Owns(context.Request.Path.Value!) || context.Request.Path == ChildrenEndpoint.FullPath))
+        {
+            await PlainText.Write(
+                context,
+                StatusCodes.Status400BadRequest,
+                "CommonName of client sending a request against gateway will be ignored and not used as expected\n");
+            return true;
+        }
+
+        var origin = context.Request.Headers.Origin.ToString();
+        var allowed = _readers.Contains(Any) ? Any : origin.Length > 0 && _readers.Contains(origin) ? origin : null;
+        if (allowed is not null)
+        {
+            var headers = context.Response.Headers;
+            headers.AccessControlAllowOrigin = allowed;
+            headers.AccessControlAllowMethods = "POST, GET, OPTIONS, PUT, DELETE";
+            headers.AccessControlAllowHeaders = "accept, content-type, authorization";
+        }
+
+        if (HttpMethods.IsOptions(context.Request.Method))
+        {
+            return true;
+        }
+
+        if (MayChange(context.Request) && IsCrossOrigin(context.Request))
+        {
+            await GatewayErrors.Write(
+                context.Response,
+                StatusCode.PermissionDenied,
+                "cross-origin requests are not allowed; to allow them, start the server with --cors and the page's origin");
+            return true;
+        }
+
+        return false;
+    }
+
+    // The whitelist may name an international host in Unicode.
+    private static string Decoded(string host)
+    {
+        try
+        {
+            return HostString.FromUriComponent(host).Host;
+        }
+        catch (ArgumentException)
+        {
+            return host;
+        }
+    }
+
+    // A WebSocket of the gateway begins as a GET.
+    private static bool MayChange(HttpRequest request) =>
+        GatewayRoutes.Owns(request.Path.Value!) || GrainDashboardEndpoint.IsAsked(request.Path.Value!) || !(HttpMethods.IsGet(request.Method) || HttpMethods.IsHead(request.Method));
+
+    // An origin is a scheme and a host, with its port unless that is the scheme's.
+    private static bool IsOf(string origin, string? host) =>
+        origin.IndexOf("://", StringComparison.Ordinal) is var at and >= 0 && origin.AsSpan(at + 3).Equals(host, StringComparison.OrdinalIgnoreCase);
+}

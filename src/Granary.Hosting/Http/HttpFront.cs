@@ -1,0 +1,132 @@
+using System.Diagnostics;
+using Granary.Api.Calls;
+using Granary.Gateway;
+using Granary.Hosting.Configuration;
+using Granary.Hosting.GrpcTransport;
+using Granary.Hosting.Health;
+using Granary.Hosting.Listening;
+using Granary.Hosting.Metrics;
+using Granary.Storage.Replicas;
+using Granary.WebConsole;
+using Granary.WebConsole.GrainDashboard;
+using Grpc.Core;
+
+namespace Granary.Hosting.Http;
+
+/// <summary>Sends each request to what serves it: gRPC to the services, everything else by its path; and lets a listener serve no more than it should.</summary>
+internal sealed partial class HttpFront
+{
+    private readonly RequestDelegate _grpc;
+    private readonly RequestDelegate _metrics;
+    private readonly ILogger _logger;
+    private readonly ServerOptions _options;
+    private readonly HttpAccess _access;
+    private readonly HeldHeaders _headers = new();
+    private readonly HealthEndpoints _health;
+    private readonly GatewayEndpoint? _gateway;
+    // Its files are loaded on first use.
+    private readonly Lazy<ConsoleEndpoint>? _console;
+
+    /// <param name="grpc">Serves gRPC.</param>
+    /// <param name="metrics">Serves /metrics.</param>
+    /// <param name="health">Serves health.</param>
+    /// <param name="routes">The calls that can be made with JSON.</param>
+    /// <param name="options">What is served at all.</param>
+    /// <param name="loggers">Receives unexpected errors.</param>
+    /// <param name="history">Serves the console's last hour, where there is a console.</param>
+    /// <param name="children">Serves the folders of its tree.</param>
+    /// <param name="dashboard">Serves Orleans' dashboard, where it is on.</param>
+    /// <param name="replica">Reports whether authentication is enabled.</param>
+    public HttpFront(
+        RequestDelegate grpc, RequestDelegate metrics, HealthEndpoints health, GatewayRoutes routes, ServerOptions options, ILoggerFactory loggers,
+        HistoryEndpoint? history = null, ChildrenEndpoint? children = null, GrainDashboardEndpoint? dashboard = null,
+        Replica? replica = null)
+    {
+        _logger = loggers.CreateLogger<HttpFront>();
+        _grpc = grpc;
+        _metrics = metrics;
+        _health = health;
+        _options = options;
+        _access = new HttpAccess(options, () => replica?.State.Auth.IsEnabled is true);
+        _gateway = options.EnableGrpcGateway ? new GatewayEndpoint(routes, grpc, options, loggers) : null;
+        _console = options.EnableConsole ? new Lazy<ConsoleEndpoint>(() => new ConsoleEndpoint(options, history, children, dashboard)) : null;
+    }
+
+    public Task Serve(HttpContext context)
+    {
+        // A client can start and cancel calls faster than they are served. Those calls must not delay others.
+        if (context.RequestAborted.IsCancellationRequested)
+        {
+            return Task.CompletedTask;
+        }
+
+        if (!_headers.TryTake(context.Request.Headers, out var taken))
+        {
+            // A client that does not end the call keeps what belongs to it for some seconds more.
+            context.Request.Headers.Clear();
+            return PlainText.Write(context, StatusCodes.Status431RequestHeaderFieldsTooLarge, "The combined headers of the requests in progress are too large.\n");
+        }
+
+        return taken == 0 ? Send(context) : SendAndRelease(context, taken);
+    }
+
+    private async Task SendAndRelease(HttpContext context, long taken)
+    {
+        try
+        {
+            await Send(context);
+        }
+        finally
+        {
+            _headers.Release(taken);
+        }
+    }
+
+    private Task Send(HttpContext context)
+    {
+        var purpose = context.Features.Get<ListenerFeature>()?.Purpose ?? ListenerPurpose.All;
+        var isGrpc = context.Request.ContentType?.StartsWith(CallStatus.ContentType, StringComparison.OrdinalIgnoreCase) is true;
+        // A browser can also send gRPC, although it cannot read the response.
+        return isGrpc && purpose.HasFlag(ListenerPurpose.Grpc) && !_access.IsCrossOrigin(context.Request) ? _grpc(context) : ServeHttp(context, purpose);
+    }
+
+    private async Task ServeHttp(HttpContext context, ListenerPurpose purpose)
+    {
+        try
+        {
+            if (!await _access.Serves(context))
+            {
+                await Find(context.Request.Path.Value!, purpose)(context);
+            }
+        }
+        catch (Exception exception) when (!context.RequestAborted.IsCancellationRequested && exception is not BadHttpRequestException)
+        {
+            Log.Unexpected(_logger, exception, context.Request.Path, Activity.Current?.TraceId.ToString() ?? context.TraceIdentifier);
+            if (context.Response.HasStarted)
+            {
+                context.Abort();
+            }
+            else
+            {
+                context.Response.Clear();
+                await GatewayErrors.Write(context.Response, StatusCode.Unknown, CallErrors.InternalError);
+            }
+        }
+    }
+
+    private RequestDelegate Find(string path, ListenerPurpose purpose) =>
+        purpose.HasFlag(ListenerPurpose.Http) && GatewayRoutes.Owns(path) && _gateway is not null ? _gateway.Serve
+        : purpose.HasFlag(ListenerPurpose.Http) && path == "/version" ? VersionEndpoint.Serve
+        : purpose.HasFlag(ListenerPurpose.Http) && ConsoleEndpoint.Owns(path) && _console is not null ? _console.Value.Serve
+        : purpose.HasFlag(ListenerPurpose.Http) && path == "/" && _console is not null ? ConsoleEndpoint.RedirectBrowser
+        : purpose.HasFlag(ListenerPurpose.Http) && path == DebugVarsEndpoint.Path && _options.EnableDebugVars ? DebugVarsEndpoint.Serve
+        : !purpose.HasFlag(ListenerPurpose.Monitoring) ? PlainText.NotFound
+        : path == MetricsExtensions.Path && (_options.EnableMetrics || !purpose.HasFlag(ListenerPurpose.Http)) ? _metrics
+        : _health.Find(path) ?? PlainText.NotFound;
+
+    private static partial class Log
+    {
+        [LoggerMessage(1, LogLevel.Error, "{Path} failed unexpectedly; trace {Trace}.")]
+        public static partial void Unexpected(ILogger logger, Exception exception, string path, string trace);
+    }
+}

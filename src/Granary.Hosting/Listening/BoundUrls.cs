@@ -1,0 +1,25 @@
+using Granary.Hosting.Configuration;
+using Microsoft.AspNetCore.Server.Kestrel.Core;
+
+namespace Granary.Hosting.Listening;
+
+/// <summary>The URLs that the server listens on. Once it has started, they have the ports that the system chose for port 0.</summary>
+internal sealed class BoundUrls
+{
+    private readonly List<(ListenUrl Url, ListenerPurpose Purpose, ListenOptions Listener)> _listeners = [];
+
+    public IEnumerable<(ListenUrl Url, ListenerPurpose Purpose)> All => _listeners.Select(static entry => (Resolved(entry.Url, entry.Listener), entry.Purpose));
+
+    /// <summary>The console's URL for a browser on this machine, or null if no TCP listener serves HTTP.</summary>
+    public string? Console => All
+        .Where(static entry => entry.Purpose.HasFlag(ListenerPurpose.Http) && entry.Url.EndPoint is not null)
+        .Select(static entry => new UriBuilder(entry.Url.Text) { Path = "/console/" })
+        .Select(static url => (url.Host is "0.0.0.0" or "[::]" ? new UriBuilder(url.Scheme, "localhost", url.Port, url.Path) : url).Uri.AbsoluteUri)
+        .FirstOrDefault();
+
+    public void Add(ListenUrl url, ListenerPurpose purpose, ListenOptions listener) => _listeners.Add((url, purpose, listener));
+
+    private static ListenUrl Resolved(ListenUrl url, ListenOptions listener) => url.EndPoint?.Port == 0 && listener.IPEndPoint is { } bound
+        ? url with { Text = $"{url.Text[..url.Text.LastIndexOf(':')]}:{bound.Port}", EndPoint = bound }
+        : url;
+}

@@ -1,0 +1,108 @@
+using Microsoft.AspNetCore.Connections;
+
+namespace Granary.Hosting.Listening;
+
+/// <summary>
+/// Limits the number of connections, and separately that of pending ones, which have not yet completed the TLS handshake and sent their
+/// first bytes. When either limit is exceeded, the oldest pending connection is closed; established ones are kept.
+/// </summary>
+/// <param name="max">The maximum number of connections.</param>
+/// <param name="maxSilent">The maximum number of pending connections.</param>
+internal sealed class ConnectionBound(int max, int maxSilent)
+{
+    /// <summary>A server's limit on pending connections, each of which holds the state of a handshake.</summary>
+    public const int MaxSilentConnections = 4096;
+
+    private readonly Lock _lock = new();
+    private readonly LinkedList<ConnectionContext> _silent = new();
+    private int _known;
+    private long _refused;
+
+    /// <summary>Connections that are open.</summary>
+    public int Open
+    {
+        get
+        {
+            lock (_lock)
+            {
+                return _known + _silent.Count;
+            }
+        }
+    }
+
+    /// <summary>Connections that were cut off since there were too many.</summary>
+    public long Refused => Interlocked.Read(ref _refused);
+
+    /// <summary>Serves a connection, or cuts one off.</summary>
+    public async Task Serve(ConnectionContext connection, ConnectionDelegate next)
+    {
+        var silent = new LinkedListNode<ConnectionContext>(connection);
+        var place = new Place(this, silent);
+        connection.Features.Set(place);
+        ConnectionContext? tooMany = null;
+        lock (_lock)
+        {
+            _silent.AddLast(silent);
+            if (_silent.Count > maxSilent || _known + _silent.Count > max)
+            {
+                tooMany = _silent.First!.Value;
+                _silent.RemoveFirst();
+            }
+        }
+
+        if (tooMany is not null)
+        {
+            Interlocked.Increment(ref _refused);
+            tooMany.Abort(new ConnectionAbortedException("There are too many connections."));
+        }
+
+        try
+        {
+            if (tooMany != connection)
+            {
+                await next(connection);
+            }
+        }
+        finally
+        {
+            place.Leave();
+        }
+    }
+
+    /// <summary>Marks a connection as established, because its client has sent data.</summary>
+    public static void Known(ConnectionContext connection) => connection.Features.Get<Place>()!.Know();
+
+    private sealed class Place(ConnectionBound bound, LinkedListNode<ConnectionContext> silent)
+    {
+        private bool _isKnown;
+
+        public void Know()
+        {
+            lock (bound._lock)
+            {
+                // One that was cut off in the meantime counts no more.
+                if (silent.List is not null)
+                {
+                    bound._silent.Remove(silent);
+                    bound._known++;
+                    _isKnown = true;
+                }
+            }
+        }
+
+        public void Leave()
+        {
+            lock (bound._lock)
+            {
+                if (_isKnown)
+                {
+                    bound._known--;
+                }
+                else if (silent.List is not null)
+                {
+                    bound._silent.Remove(silent);
+                }
+            }
+        }
+    }
+}

@@ -1,0 +1,26 @@
+using System.Diagnostics.Metrics;
+using Granary.Hosting.Configuration;
+
+namespace Granary.Hosting.Logging;
+
+/// <summary>The loggers and meters of one server. The storage needs them before the host is built and after it is disposed, so the host cannot own them.</summary>
+internal sealed class Diagnostics : IDisposable
+{
+    private readonly ServiceProvider _services;
+
+    public Diagnostics(ServerOptions options)
+    {
+        _services = new ServiceCollection()
+            .AddLogging(logging => LogOutput.Configure(logging, options.LogLevel, options.LogFormat))
+            .AddMetrics()
+            .BuildServiceProvider();
+        Loggers = _services.GetRequiredService<ILoggerFactory>();
+        Meters = _services.GetRequiredService<IMeterFactory>();
+    }
+
+    public ILoggerFactory Loggers { get; }
+
+    public IMeterFactory Meters { get; }
+
+    public void Dispose() => _services.Dispose();
+}

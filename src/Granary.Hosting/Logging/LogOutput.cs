@@ -1,0 +1,46 @@
+using Granary.Hosting.Configuration;
+using Microsoft.Extensions.Logging.Console;
+
+namespace Granary.Hosting.Logging;
+
+/// <summary>What is logged, and in which form: all of it on standard error.</summary>
+internal static class LogOutput
+{
+    public static void Configure(ILoggingBuilder logging, LogLevel level, LogFormat format)
+    {
+        logging.SetMinimumLevel(level);
+        logging.AddFilter("Orleans", level == LogLevel.Debug ? LogLevel.Information : LogLevel.Error);
+        logging.AddFilter("Microsoft", level == LogLevel.Debug ? LogLevel.Information : LogLevel.Error);
+
+        // It logs each client that cancels a stream, with a stack trace.
+        logging.AddFilter("Grpc", LogLevel.Critical);
+
+        // Their warnings do not apply here: server GC is off by choice, the watchdog's first check measures the machine's uptime, and HTTP/2 is served without TLS.
+        foreach (var category in (string[])["Orleans.Runtime.Silo", "Orleans.Runtime.Watchdog", "Microsoft.AspNetCore.Server.Kestrel"])
+        {
+            logging.AddFilter(category, LogLevel.Error);
+        }
+
+        logging.AddFilter("Microsoft.AspNetCore.Server.Kestrel.", level == LogLevel.Debug ? LogLevel.Information : LogLevel.Error);
+        logging.AddFilter("Polly", LogLevel.Error);
+
+        // A start-up failure is reported once, by the code that exits the process.
+        logging.AddFilter("Microsoft.Extensions.Hosting", level == LogLevel.Debug ? LogLevel.Information : LogLevel.None);
+
+        // As long as this one logs at all, each request is given an activity of its own.
+        logging.AddFilter("Microsoft.AspNetCore.Hosting.Diagnostics", LogLevel.None);
+        logging.AddFilter("Microsoft.Extensions.Diagnostics.HealthChecks", LogLevel.None);
+        if (format == LogFormat.Json)
+        {
+            logging.AddJsonConsole(json => (json.UseUtcTimestamp, json.TimestampFormat) = (true, "yyyy-MM-ddTHH:mm:ss.fffZ"));
+        }
+        else
+        {
+            logging.AddSimpleConsole(text =>
+                (text.SingleLine, text.UseUtcTimestamp, text.TimestampFormat, text.ColorBehavior) =
+                (true, true, "yyyy-MM-ddTHH:mm:ss.fffZ ", LoggerColorBehavior.Default));
+        }
+
+        logging.Services.Configure<ConsoleLoggerOptions>(console => console.LogToStandardErrorThreshold = LogLevel.Trace);
+    }
+}

@@ -1,0 +1,222 @@
+using System.Net;
+using System.Net.Security;
+using System.Security.Cryptography;
+using System.Security.Cryptography.X509Certificates;
+using Granary.Client.Connections;
+using Granary.Hosting.Configuration;
+using Granary.Hosting.Tls;
+using Granary.Replication.Postgres;
+using Microsoft.AspNetCore.Connections;
+using Orleans.Configuration;
+using Orleans.Connections.Security;
+using SiloTlsOptions = Orleans.Connections.Security.TlsOptions;
+
+namespace Granary.Hosting.Membership;
+
+/// <summary>
+/// Secures connections between silos, either with certificates from a CA or with self-signed ones that the members register in their shared database.
+/// Certificates are reloaded on a new connection if their files have changed.
+/// </summary>
+internal sealed partial class PeerTls
+{
+    private readonly PeerTlsOptions _options;
+    private readonly PostgresDatabase _database;
+    private readonly ILogger _logger;
+    private readonly RejectionLog _rejections;
+    private readonly Lock _gate = new();
+    private string _stamp = "";
+    private Material _material;
+    private volatile IReadOnlySet<string> _known = new HashSet<string>();
+    private volatile IReadOnlyList<PostgresMember> _members = [];
+
+    /// <exception cref="SettingsException">The files cannot be used.</exception>
+    public PeerTls(ServerOptions options, PostgresDatabase database, ILogger<PeerTls> logger, CancellationToken cancellationToken)
+    {
+        _options = options.PeerTls;
+        _database = database;
+        _logger = logger;
+        _rejections = new RejectionLog(logger);
+        if (_options.AutoTls && !_options.HasCertificate)
+        {
+            var made = AutoCertificate.Use(
+                options.Tls, Data.DataDirectory.PeerCertificatesIn(options.EffectiveDataDirectory), options.ListenPeerUrls);
+            _options = _options with { CertificateFile = made.CertificateFile, KeyFile = made.KeyFile };
+        }
+
+        _material = Read();
+        if (IsByDatabase)
+        {
+            database.WhenReachable(
+                session => PostgresMembers.RegisterCertificate(session, database, options.Name, Thumbprint(_material.Server.TargetCertificate)), logger, cancellationToken);
+        }
+    }
+
+    /// <summary>Secures all connections between silos. The library's options are created per connection, because validation depends on the remote address.</summary>
+    public void Secure(SiloConnectionOptions silos)
+    {
+        silos.ConfigureSiloInboundConnection(builder => PerConnection(builder, (inner, remote) => inner.UseServerTls(Inbound(remote))));
+        silos.ConfigureSiloOutboundConnection(builder => PerConnection(builder, (inner, remote) => inner.UseClientTls(Outbound(remote))));
+    }
+
+    private static void PerConnection(IConnectionBuilder builder, Action<IConnectionBuilder, IPEndPoint?> secure) => builder.Use(next => connection =>
+    {
+        var inner = new ConnectionBuilder(builder.ApplicationServices);
+        secure(inner, connection.RemoteEndPoint as IPEndPoint);
+        return inner.Use(_ => next).Build()(connection);
+    });
+
+    private SiloTlsOptions Inbound(IPEndPoint? remote)
+    {
+        // The library requires a certificate in its options, but would send it without its chain.
+        var certificate = Current().Server;
+        var options = Validating(remote, isOutbound: false, certificate);
+        options.OnAuthenticateAsServer = (_, server) =>
+        {
+            server.ServerCertificateSelectionCallback = null;
+            server.ServerCertificate = null;
+            var ssl = (SslServerAuthenticationOptions)server.SslServerAuthenticationOptions;
+
+            // A resumed session has no intermediate certificates, and members connect rarely.
+            (ssl.ServerCertificateContext, ssl.AllowTlsResume) = (certificate, false);
+        };
+        return options;
+    }
+
+    private SiloTlsOptions Outbound(IPEndPoint? remote)
+    {
+        var certificate = Current().Client;
+        var options = Validating(remote, isOutbound: true, certificate);
+        options.OnAuthenticateAsClient = (_, client) =>
+        {
+            client.TargetHost = remote?.Address.ToString() ?? "";
+            client.LocalCertificateSelectionCallback = null;
+            client.ClientCertificates = null;
+            ((SslClientAuthenticationOptions)client.SslClientAuthenticationOptions).ClientCertificateContext = certificate;
+        };
+        return options;
+    }
+
+    private SiloTlsOptions Validating(IPEndPoint? remote, bool isOutbound, SslStreamCertificateContext own)
+    {
+        var mode = isOutbound || _options.RequiresClientCertificate ? RemoteCertificateMode.RequireCertificate : RemoteCertificateMode.NoCertificate;
+        return new SiloTlsOptions
+        {
+            LocalCertificate = own.TargetCertificate,
+            RemoteCertificateMode = mode,
+            ClientCertificateMode = mode,
+            RemoteCertificateValidation = (certificate, sent, errors) =>
+            {
+                var attempt = new HandshakeAttempt(remote);
+                var objection = certificate is null ? "the member sent no certificate"
+                    : IsByDatabase ? ObjectionByDatabase(certificate)
+                    : Objection(certificate, sent) ?? NameObjection(certificate, errors.HasFlag(SslPolicyErrors.RemoteCertificateNameMismatch) ? remote : null);
+                if (!attempt.Accepts(certificate, objection))
+                {
+                    _rejections.Write(attempt);
+                }
+
+                return objection is null;
+            },
+        };
+    }
+
+    // The certificates are self-signed, so there is no CA to verify them.
+    private bool IsByDatabase => _options.AutoTls && _options.TrustedCaFile is null;
+
+    private string? ObjectionByDatabase(X509Certificate2 certificate)
+    {
+        var thumbprint = Thumbprint(certificate);
+        return _known.Contains(thumbprint) ? null
+            : Reload(session => _known = PostgresMembers.Certificates(session, _database))
+                ?? (_known.Contains(thumbprint) ? null : "no member has registered this self-signed certificate");
+    }
+
+    private string? Objection(X509Certificate2 certificate, X509Chain? sent)
+    {
+        var material = Current();
+        using var built = new X509Chain { ChainPolicy = ChainTrust.Policy(material.Authorities) };
+        built.ChainPolicy.ExtraStore.AddRange(sent?.ChainPolicy.ExtraStore ?? []);
+        built.Build(certificate);
+        var (chain, objection) = ChainTrust.Verify(certificate, built, material.Authorities);
+        return objection ?? material.Revoked.Objection(chain)
+            ?? (_options.AllowedCommonNames is { Count: > 0 } names && !names.Contains(DistinguishedNames.CommonName(certificate))
+                ? $"its common name is none of {string.Join(", ", names)}"
+                : null);
+    }
+
+    /// <summary>Orleans connects to IP addresses, so a certificate that does not name the address is compared with the peer URLs of the member there.</summary>
+    /// <param name="certificate">The other member's certificate.</param>
+    /// <param name="unnamed">The endpoint that was connected to, if the certificate does not name its address.</param>
+    private string? NameObjection(X509Certificate2 certificate, IPEndPoint? unnamed)
+    {
+        if (_options.AllowedHostnames is { Count: > 0 } allowed)
+        {
+            return ClientCertificates.IsForOneOf(certificate, allowed) ? null : $"it is valid for none of {string.Join(", ", allowed)}";
+        }
+
+        return unnamed is null || NamesPeerUrl() ? null
+            : Reload(session => _members = PostgresMembers.Read(session, _database))
+                ?? (NamesPeerUrl() ? null : $"it is valid neither for {unnamed.Address} nor for the host of that member's peer URL: add either to it, or set --peer-cert-allowed-hostname");
+
+        bool NamesPeerUrl() => ClientCertificates.IsForOneOf(
+            certificate,
+            _members.Where(member => MemberDirectory.IsAt(member, unnamed)).SelectMany(static member => member.PeerUrls)
+                .Select(static url => Uri.TryCreate(url, UriKind.Absolute, out var parsed) ? parsed.IdnHost : ""));
+    }
+
+    /// <summary>Reads from the database; returns an objection if it is unavailable.</summary>
+    private string? Reload(Action<PostgresSession> read)
+    {
+        try
+        {
+            using var session = _database.Connect();
+            read(session);
+            return null;
+        }
+        catch (Exception exception) when (PostgresErrors.IsTransient(exception))
+        {
+            return $"the certificate cannot be checked against the database: {PostgresErrors.Describe(exception)}";
+        }
+    }
+
+    private Material Current()
+    {
+        lock (_gate)
+        {
+            try
+            {
+                return _material = Stamp() == _stamp ? _material : Read();
+            }
+            catch (SettingsException exception)
+            {
+                Log.CannotBeUsed(_logger, exception.Message);
+                return _material;
+            }
+        }
+    }
+
+    private string Stamp() => FileStamps.Of(
+        _options.CertificateFile, _options.KeyFile, _options.ClientCertificateFile, _options.ClientKeyFile, _options.TrustedCaFile, _options.CrlFile);
+
+    private Material Read()
+    {
+        _stamp = Stamp();
+        var server = CertificateFiles.ReadWithChain(_options.CertificateFile!, "peer-cert-file", _options.KeyFile!, "peer-key-file");
+        return new Material(
+            server,
+            _options.ClientCertificateFile is { } file ? CertificateFiles.ReadWithChain(file, "peer-client-cert-file", _options.ClientKeyFile!, "peer-client-key-file") : server,
+            _options.TrustedCaFile is { } authorities ? CertificateFiles.ReadAll(authorities, "peer-trusted-ca-file") : null,
+            CertificateFiles.ReadRevoked(_options.CrlFile, "peer-crl-file"));
+    }
+
+    private static string Thumbprint(X509Certificate2 certificate) => certificate.GetCertHashString(HashAlgorithmName.SHA256);
+
+    private sealed record Material(
+        SslStreamCertificateContext Server, SslStreamCertificateContext Client, X509Certificate2Collection? Authorities, RevocationList Revoked);
+
+    private static partial class Log
+    {
+        [LoggerMessage(2, LogLevel.Error, "Cannot load the changed peer certificates; keeping the previous ones: {Reason}")]
+        public static partial void CannotBeUsed(ILogger logger, string reason);
+    }
+}

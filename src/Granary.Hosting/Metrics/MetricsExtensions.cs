@@ -1,0 +1,126 @@
+using System.Diagnostics.Metrics;
+using Granary.Api.Metrics;
+using Granary.Grains.KeyRanges;
+using Granary.Grains.Leases;
+using Granary.Grains.Watches;
+using Granary.Hosting.Health;
+using Granary.Replication.Commits;
+using Granary.Storage.Replicas;
+using OpenTelemetry.Exporter;
+using OpenTelemetry.Metrics;
+
+namespace Granary.Hosting.Metrics;
+
+/// <summary>Exports the metrics of Granary, Orleans, Kestrel and the runtime in the Prometheus text format.</summary>
+internal static class MetricsExtensions
+{
+    public const string Path = "/metrics";
+
+    // Instruments with this unit are exported only under etcd's name, because the Prometheus convention is seconds.
+    private const string Milliseconds = "ms";
+
+    // Memory for a metric's cardinality limit is allocated up front. None of these metrics comes close to its limit. The RPC metrics, by method and status,
+    // keep the default of 2000.
+    private const int MaxSeries = 100;
+    private const int MaxSeriesOfOthers = 500;
+
+    private static readonly string[] MeterNames =
+    [
+        KeyRangeMetrics.MeterName, CommitLogMetrics.Name, StorageMetrics.Name, HealthMetrics.MeterName, RpcMetrics.MeterName, ServerInstruments.MeterName,
+        ProcessInstruments.MeterName, PeerMetrics.MeterName, "Microsoft.Orleans", "System.Runtime", "Microsoft.AspNetCore.Server.Kestrel",
+    ];
+
+    /// <summary>Exports the meters of one server. Other servers in the process have factories of their own, whose meters are dropped here.</summary>
+    /// <param name="services">The server's services.</param>
+    /// <param name="meters">The server's meter factory. The caller disposes of it.</param>
+    public static void AddGranaryMetrics(this IServiceCollection services, IMeterFactory meters)
+    {
+        // A meter without a scope, such as the runtime's, describes the whole process. Meters that an embedding application adds are its own choice.
+        bool IsOfAnotherHost(Instrument instrument) => instrument.Meter.Scope is { } scope && scope != meters && MeterNames.Contains(instrument.Meter.Name);
+        bool IsOurs(Instrument instrument) => IsGranary(instrument, meters);
+
+        services.AddSingleton(meters).AddMetrics();
+        services.AddSingleton<ServerInstruments>();
+        services.AddSingleton<ProcessInstruments>();
+        services.AddOpenTelemetry().WithMetrics(metrics =>
+        {
+            metrics
+                .AddMeter(MeterNames)
+                .SetMaxMetricStreams(2000)
+                .AddView(instrument =>
+                    IsOurs(instrument) && instrument.Unit != Milliseconds ? Named(instrument, instrument.Name, EtcdNames.BoundsOf(instrument.Unit)) : null);
+            for (var i = 0; i < EtcdNames.MaxNames; i++)
+            {
+                var which = i;
+                metrics.AddView(instrument => IsOurs(instrument) && EtcdNames.Of(instrument.Name) is var names && names.Count > which
+                    ? Named(instrument, names[which].Name, names[which].Bounds ?? [])
+                    : null);
+            }
+
+            metrics.AddView(instrument =>
+                IsOfAnotherHost(instrument) ? MetricStreamConfiguration.Drop
+                : IsOurs(instrument) || instrument.Meter.Name == RpcMetrics.MeterName ? null
+                : new MetricStreamConfiguration { CardinalityLimit = MaxSeriesOfOthers });
+
+            metrics.AddPrometheusExporter(prometheus =>
+            {
+                prometheus.ScopeInfoEnabled = false;
+                prometheus.TargetInfoEnabled = false;
+                prometheus.ScrapeResponseCacheDurationMilliseconds = 100;
+            });
+        });
+    }
+
+    /// <summary>Serves the metrics in this branch of the pipeline.</summary>
+    public static void UseGranaryMetrics(this IApplicationBuilder app)
+    {
+        app.Use(static exporter => new BareNames(exporter).Serve);
+        app.UseOpenTelemetryPrometheusScrapingEndpoint(Path);
+        ShowZeros(app.ApplicationServices);
+    }
+
+    /// <summary>Creates the instruments that observe the server and its process.</summary>
+    public static void BeginInstruments(this IServiceProvider services)
+    {
+        services.GetRequiredService<ServerInstruments>();
+        services.GetRequiredService<ProcessInstruments>();
+    }
+
+    /// <summary>Makes counters show from the beginning, and not only once something was counted.</summary>
+    private static void ShowZeros(IServiceProvider services)
+    {
+        // Resolving these creates their instruments.
+        services.GetRequiredService<KeyRangeMetrics>();
+        services.GetRequiredService<WatchMetrics>();
+        services.GetRequiredService<LeaseMetrics>();
+        var meters = services.GetRequiredService<IMeterFactory>();
+        using var listener = new MeterListener();
+        listener.InstrumentPublished = (instrument, _) =>
+        {
+            switch (IsGranary(instrument, meters) ? instrument : null)
+            {
+                case Counter<int> counter:
+                    counter.Add(0);
+                    break;
+                case Counter<long> counter:
+                    counter.Add(0);
+                    break;
+                case UpDownCounter<int> counter:
+                    counter.Add(0);
+                    break;
+                case UpDownCounter<long> counter:
+                    counter.Add(0);
+                    break;
+            }
+        };
+        listener.Start();
+    }
+
+    private static bool IsGranary(Instrument instrument, IMeterFactory meters) =>
+        instrument.Meter.Scope == meters && instrument.Name.StartsWith("granary.", StringComparison.Ordinal);
+
+    private static MetricStreamConfiguration Named(Instrument instrument, string name, double[] bounds) =>
+        instrument.GetType().GetGenericTypeDefinition() == typeof(Histogram<>)
+            ? new ExplicitBucketHistogramConfiguration { Name = name, Boundaries = bounds, CardinalityLimit = MaxSeries }
+            : new MetricStreamConfiguration { Name = name, CardinalityLimit = MaxSeries };
+}

@@ -1,0 +1,14 @@
+using Granary.Server;
+
+namespace Granary.Hosting;
+
+/// <summary>
+/// Leaves signal handling to the program. The command has its own (<see cref="Termination"/>), and an embedding application exits as it would without the
+/// server.
+/// </summary>
+internal sealed class NoLifetime : IHostLifetime
+{
+    public Task WaitForStartAsync(CancellationToken cancellationToken) => Task.CompletedTask;
+
+    public Task StopAsync(CancellationToken cancellationToken) => Task.CompletedTask;
+}

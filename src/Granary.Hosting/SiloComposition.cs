@@ -1,0 +1,107 @@
+using System.Net;
+using Granary.Client;
+using Granary.Grains.Hosting;
+using Granary.Grains.KeyRanges;
+using Granary.Hosting.Configuration;
+using Granary.Hosting.Membership;
+using Granary.Replication.Postgres;
+using Granary.WebConsole.GrainDashboard;
+using Orleans.Configuration;
+using Orleans.Runtime;
+using Orleans.Serialization;
+
+namespace Granary.Hosting;
+
+/// <summary>Composes the silo that is in the same process.</summary>
+internal static class SiloComposition
+{
+    public static void UseGranary(this ISiloBuilder silo, ServerOptions options)
+    {
+        silo.AddGranaryGrains(new KeyRangeOptions
+        {
+            CompactionBatchLimit = options.CompactionBatchLimit,
+            CompactionSleepInterval = options.CompactionSleepInterval,
+            AutoCompaction = options.AutoCompaction,
+            ResponseMemoryBytes = options.ResponseMemoryBytes,
+        });
+        silo.Services.AddSingleton<SiloFailure>();
+        silo.Services.AddSingleton<IFatalErrorHandler>(static services => services.GetRequiredService<SiloFailure>());
+        if (options.Engine == Engine.Postgres)
+        {
+            JoinOthers(silo, options);
+        }
+        else
+        {
+            StayAlone(silo);
+        }
+
+        if (options.EnableGrainDashboard)
+        {
+            silo.AddGrainDashboard(isAlone: options.Engine != Engine.Postgres);
+        }
+
+        silo.LeaveOutGrainsOfNoDashboard();
+
+        // Grains of an embedding application may let the client's exceptions reach their callers.
+        silo.Configure<ExceptionSerializationOptions>(
+            static exceptions => exceptions.SupportedNamespacePrefixes.UnionWith([typeof(GranaryException).Namespace!, typeof(Grpc.Core.RpcException).Namespace!]));
+
+        // Calls last as long as their client waits: compactions and long scans take their time.
+        silo.Configure<SiloMessagingOptions>(messaging =>
+        {
+            messaging.ResponseTimeout = TimeSpan.FromMinutes(10);
+            messaging.CancelRequestOnTimeout = true;
+        });
+
+        // By default Orleans preallocates its directory cache for a million grain addresses. Granary's own grains need none.
+        silo.Configure<GrainDirectoryOptions>(static directory => directory.CacheSize = 50_000);
+        silo.Configure<GrainCollectionOptions>(collection => collection.CollectionAge = TimeSpan.FromDays(1));
+    }
+
+    // A single silo accepts no connections: its address is only an identifier.
+    private static void StayAlone(ISiloBuilder silo)
+    {
+        silo.Services.AddSingleton<IMembershipTable, InProcessMembershipTable>();
+        silo.Configure<ClusterOptions>(static cluster => (cluster.ClusterId, cluster.ServiceId) = ("granary", "granary"));
+        silo.Configure<EndpointOptions>(static endpoint =>
+        {
+            endpoint.AdvertisedIPAddress = IPAddress.Loopback;
+            endpoint.SiloPort = 1;
+            endpoint.GatewayPort = 0;
+        });
+        NoSiloPort.Use(silo.Services);
+    }
+
+    // The leader and the location of its grains are known without Orleans, so nothing depends on how soon a silo is declared dead. Late is better than early,
+    // because a silo that was only slow has to exit.
+    private static void JoinOthers(ISiloBuilder silo, ServerOptions options)
+    {
+        var peer = PeerEndpoint.Of(options);
+        silo.Services.AddSingleton<IMembershipTable, PostgresMembershipTable>();
+        silo.Configure<SiloOptions>(one => one.SiloName = options.Name);
+        silo.Configure<EndpointOptions>(endpoint =>
+        {
+            endpoint.AdvertisedIPAddress = peer.Advertised.Address;
+            endpoint.SiloPort = peer.Advertised.Port;
+            endpoint.SiloListeningEndpoint = peer.Listen;
+            endpoint.GatewayPort = 0;
+        });
+        silo.Configure<ClusterMembershipOptions>(static membership =>
+        {
+            membership.ProbeTimeout = TimeSpan.FromSeconds(2);
+            membership.NumMissedProbesLimit = 3;
+            membership.NumVotesForDeathDeclaration = 1;
+            membership.TableRefreshTimeout = TimeSpan.FromSeconds(10);
+            membership.DefunctSiloExpiration = TimeSpan.FromHours(1);
+            membership.DefunctSiloCleanupPeriod = TimeSpan.FromMinutes(10);
+            membership.MaxJoinAttemptTime = TimeSpan.FromMinutes(1);
+
+            // That time is measured by the joining silo's clock, which may be behind. Its stale entry is removed when it restarts.
+            membership.EvictWhenMaxJoinAttemptTimeExceeded = false;
+
+            // A joining silo contacts all recently live silos and waits for those that do not respond. Keep that short, because all may have been killed.
+            membership.IAmAliveTablePublishTimeout = TimeSpan.FromSeconds(0.5);
+            membership.NumMissedTableIAmAliveLimit = 3;
+        });
+    }
+}

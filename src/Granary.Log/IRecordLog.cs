@@ -1,0 +1,50 @@
+using System.Buffers;
+
+namespace Granary.Log;
+
+/// <summary>Keeps records in the order in which they were appended. One thread appends and flushes.</summary>
+public interface IRecordLog : IDisposable
+{
+    /// <summary>The size in bytes of the largest record that the log accepts.</summary>
+    int MaxRecordBytes { get; }
+
+    /// <summary>Canceled when another process may append. This instance is then unusable.</summary>
+    CancellationToken Lost => CancellationToken.None;
+
+    /// <summary>Whether this process is currently the only one that can append.</summary>
+    bool IsLeading => true;
+
+    /// <summary>
+    /// Confirms leadership: returns once it is certain that only this process appended until after the call started. A subsequent read of its
+    /// own state is then at least as recent as any response sent before the call.
+    /// </summary>
+    /// <exception cref="Mvcc.Errors.EtcdException">Another process is the leader, or leadership could not be confirmed in time.</exception>
+    ValueTask ConfirmLeadership(CancellationToken cancellationToken) => default;
+
+    /// <summary>Whether there is currently space for a record of this size.</summary>
+    bool HasSpaceFor(int maxBytes);
+
+    /// <summary>Starts a record after the last one.</summary>
+    /// <exception cref="LogFullException">There is no space. Nothing was staged, and later records may fit again.</exception>
+    IBufferWriter<byte> BeginRecord(int maxBytes);
+
+    /// <summary>Completes the record; it is durable after the next <see cref="Flush"/>.</summary>
+    /// <returns>Its index.</returns>
+    long EndRecord();
+
+    /// <summary>Makes all completed records durable.</summary>
+    /// <exception cref="LogFailedException">A permanent failure: the records may or may not be durable, and nothing more can be
+    /// appended.</exception>
+    void Flush();
+
+    /// <summary>Reports that the flushed records are visible in this process, so that other members may publish them too.</summary>
+    void MarkPublished()
+    {
+    }
+
+    /// <summary>Reports that the records up to this index will never be read again. Any thread may call it.</summary>
+    void Recycle(long throughIndex);
+
+    /// <summary>Closes the log cleanly.</summary>
+    void Close();
+}

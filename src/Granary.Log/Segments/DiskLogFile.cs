@@ -1,0 +1,70 @@
+using System.Runtime.InteropServices;
+using Microsoft.Win32.SafeHandles;
+
+namespace Granary.Log.Segments;
+
+/// <summary>One open file of the log on a real file system.</summary>
+internal sealed partial class DiskLogFile(SafeFileHandle handle) : ILogFile
+{
+    private const int FromEnd = 2;
+
+    // Grows while the file is first filled. If the file is ever shorter than this, it was truncated externally and records were lost.
+    private long _bytes = RandomAccess.GetLength(handle);
+
+    // Avoids fstat, which also reads the timestamps. Since Linux 6.13 the next write then updates them, and its flush takes 50% longer.
+    public long Length => !OperatingSystem.IsLinux() ? RandomAccess.GetLength(handle)
+        : Seek(handle, 0, FromEnd) is >= 0 and var end ? end
+        : throw new IOException($"lseek failed: {Marshal.GetLastPInvokeErrorMessage()}.");
+
+    public void Read(Span<byte> bytes, long offset)
+    {
+        while (!bytes.IsEmpty)
+        {
+            var read = RandomAccess.Read(handle, bytes, offset);
+            if (read == 0)
+            {
+                throw new EndOfStreamException($"The file ends at {offset}, {bytes.Length} bytes too early.");
+            }
+
+            bytes = bytes[read..];
+            offset += read;
+        }
+    }
+
+    public void Write(ReadOnlySpan<byte> bytes, long offset)
+    {
+        // Check before writing, because the write would fill the gap with zeros.
+        var length = Length;
+        if (length < _bytes)
+        {
+            throw new IOException($"The file was truncated to {length} bytes while it was in use; it had {_bytes}.");
+        }
+
+        RandomAccess.Write(handle, bytes, offset);
+        _bytes = Math.Max(length, offset + bytes.Length);
+    }
+
+    public void Flush()
+    {
+        if (!OperatingSystem.IsLinux())
+        {
+            RandomAccess.FlushToDisk(handle);
+            return;
+        }
+
+        // Segments never change size, so only their data needs flushing. .NET offers only fsync, which also writes the timestamps. A
+        // failure is never retried, not even EINTR, because the kernel may then treat unwritten pages as clean.
+        if (SyncData(handle) != 0)
+        {
+            throw new IOException($"fdatasync failed: {Marshal.GetLastPInvokeErrorMessage()}.");
+        }
+    }
+
+    public void Dispose() => handle.Dispose();
+
+    [LibraryImport("libc", EntryPoint = "lseek", SetLastError = true)]
+    private static partial nint Seek(SafeFileHandle handle, nint offset, int whence);
+
+    [LibraryImport("libc", EntryPoint = "fdatasync", SetLastError = true)]
+    private static partial int SyncData(SafeFileHandle handle);
+}

@@ -1,0 +1,40 @@
+using Granary.Storage.Replicas;
+
+namespace Granary.Log.Segments;
+
+/// <summary>Verifies a log as opening it would, without changing anything.</summary>
+/// <param name="FirstIndex">The index of the first record in the log.</param>
+/// <param name="LastIndex">The index of the last record.</param>
+/// <param name="Replayed">The number of records after the state's last one, all of which can be decoded.</param>
+public sealed record SegmentLogCheck(long FirstIndex, long LastIndex, long Replayed)
+{
+    /// <param name="directory">The log's directory.</param>
+    /// <param name="after">The last record that the state holds.</param>
+    /// <returns>The result; null if there is no log, which is valid only for a state that holds no records.</returns>
+    /// <exception cref="LogDamagedException">The log differs from what was made durable, or is inconsistent with the state.</exception>
+    public static SegmentLogCheck? Run(string directory, long after)
+    {
+        var found = Directory.Exists(directory) ? LogVerification.Verify(directory, DiskLogFiles.Instance) : null;
+        SegmentLog.RequireFit(directory, found, after);
+        if (found is null)
+        {
+            return null;
+        }
+
+        var replayed = 0L;
+        LogVerification.Replay(found, DiskLogFiles.Instance, after, (index, record) =>
+        {
+            try
+            {
+                LogRecord.Decode(record);
+            }
+            catch (InvalidDataException exception)
+            {
+                throw new LogDamagedException(found.Last.Path, 0, $"record {index}: {exception.Message}", exception);
+            }
+
+            replayed++;
+        });
+        return new SegmentLogCheck(found.Segments[0].FirstIndex, found.LastIndex, replayed);
+    }
+}

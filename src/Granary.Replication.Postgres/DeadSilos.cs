@@ -1,0 +1,80 @@
+using System.Diagnostics;
+using System.Net.Sockets;
+using Orleans.Runtime;
+
+namespace Granary.Replication.Postgres;
+
+/// <summary>Declares the silos of killed processes dead before a new silo joins.</summary>
+/// <remarks>
+/// A joining silo must reach every active one. Orleans recognizes only an earlier silo at its own address as dead, and takes many seconds to evict any
+/// other. That delays a start after members return with new addresses, or after a dump is restored. So a silo is declared dead here on two of three
+/// signs: it sends no heartbeat to the table while this process watches, it accepts no connection, and it has the joining member's name. An old
+/// heartbeat alone is no sign, because all are old after an outage of the database.
+/// </remarks>
+internal static class DeadSilos
+{
+    private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(50);
+
+    /// <param name="table">The membership table.</param>
+    /// <param name="self">The joining silo.</param>
+    /// <param name="heartbeatTimeout">How long a silo is watched for a heartbeat.</param>
+    /// <param name="cancellationToken">A token that cancels the start.</param>
+    public static async Task Retire(PostgresMembershipTable table, ILocalSiloDetails self, TimeSpan heartbeatTimeout, CancellationToken cancellationToken)
+    {
+        var start = Stopwatch.GetTimestamp();
+        var probes = new Dictionary<SiloAddress, Task<bool>>();
+        while (true)
+        {
+            var watched = Stopwatch.GetElapsedTime(start);
+            var data = await table.ReadAll();
+            var watchStart = DateTime.UtcNow - Stopwatch.GetElapsedTime(start);
+            var isSettled = true;
+            foreach (var (entry, etag) in data.Members.Where(row => row.Item1.IAmAliveTime < watchStart && IsObstacle(row.Item1, self)))
+            {
+                // A healthy silo sends its next heartbeat before it would be probed.
+                var isNamesake = entry.SiloName == self.Name;
+                if (!probes.TryGetValue(entry.SiloAddress, out var accepts) && (isNamesake || DateTime.UtcNow - entry.IAmAliveTime > heartbeatTimeout / 2))
+                {
+                    accepts = probes[entry.SiloAddress] = AcceptsConnection(entry.SiloAddress, heartbeatTimeout);
+                }
+
+                var isSilent = watched > heartbeatTimeout;
+                var isUnreachable = accepts is { IsCompletedSuccessfully: true, Result: false };
+                if (isNamesake ? isSilent || isUnreachable : isSilent && isUnreachable)
+                {
+                    entry.Status = SiloStatus.Dead;
+                    await table.UpdateRow(entry, etag, data.Version.Next());
+                    isSettled = false;
+                    break;
+                }
+
+                isSettled &= !isNamesake && accepts is { IsCompletedSuccessfully: true, Result: true };
+            }
+
+            if (isSettled)
+            {
+                return;
+            }
+
+            await Task.Delay(PollInterval, cancellationToken);
+        }
+    }
+
+    private static bool IsObstacle(MembershipEntry entry, ILocalSiloDetails self) => !entry.SiloAddress.Endpoint.Equals(self.SiloAddress.Endpoint)
+        && (entry.Status == SiloStatus.Active || (entry.Status != SiloStatus.Dead && entry.SiloName == self.Name));
+
+    private static async Task<bool> AcceptsConnection(SiloAddress silo, TimeSpan timeout)
+    {
+        using var deadline = new CancellationTokenSource(timeout);
+        try
+        {
+            using var socket = new Socket(silo.Endpoint.AddressFamily, SocketType.Stream, ProtocolType.Tcp);
+            await socket.ConnectAsync(silo.Endpoint, deadline.Token);
+            return true;
+        }
+        catch (Exception exception) when (exception is SocketException or OperationCanceledException)
+        {
+            return false;
+        }
+    }
+}

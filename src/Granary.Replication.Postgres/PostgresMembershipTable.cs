@@ -1,0 +1,183 @@
+using System.Diagnostics;
+using System.Globalization;
+using System.Text.Json;
+using System.Text.Json.Serialization;
+using Microsoft.Extensions.Options;
+using Orleans.Configuration;
+using Orleans.Runtime;
+
+namespace Granary.Replication.Postgres;
+
+/// <summary>
+/// Orleans' membership table, in the database of the log. Orleans' own PostgreSQL provider requires scripts to be run manually before the first start; this
+/// table is created with the others. As the contract requires, a row changes only together with the table version.
+/// </summary>
+internal sealed partial class PostgresMembershipTable : IMembershipTable
+{
+    private static readonly TimeSpan RetryTimeWhileStopping = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan TimeoutWhileStopping = TimeSpan.FromSeconds(2);
+
+    private readonly PostgresDatabase _database;
+    private readonly ILocalSiloDetails _silo;
+    private readonly ClusterMembershipOptions _options;
+    private readonly CancellationToken _stopping;
+    private volatile bool _hasFailedWhileStopping;
+
+    public PostgresMembershipTable(PostgresDatabase database, ILocalSiloDetails silo, IOptions<ClusterMembershipOptions> options, IHostApplicationLifetime lifetime)
+    {
+        (_database, _silo, _options, _stopping) = (database, silo, options.Value, lifetime.ApplicationStopping);
+
+        // Orleans retries each status update of a stopping silo for as long as it would retry a join, and ignores the host's shutdown timeout.
+        _stopping.Register(() => _options.MaxJoinAttemptTime = RetryTimeWhileStopping);
+    }
+
+    public Task InitializeMembershipTable(bool tryInitTableVersion) => InitializeMembershipTableAsync(tryInitTableVersion, CancellationToken.None);
+
+    public async Task InitializeMembershipTableAsync(bool tryInitTableVersion, CancellationToken cancellationToken)
+    {
+        // Orleans retries every other call of a joining silo, but not this one.
+        var start = Stopwatch.GetTimestamp();
+        while (true)
+        {
+            try
+            {
+                await DeadSilos.Retire(this, _silo, _options.IAmAliveTablePublishTimeout * _options.NumMissedTableIAmAliveLimit, cancellationToken);
+                return;
+            }
+            catch (Exception exception) when (PostgresErrors.IsTransient(exception) && Stopwatch.GetElapsedTime(start) < _options.MaxJoinAttemptTime)
+            {
+                await Task.Delay(_options.IAmAliveTablePublishTimeout, cancellationToken);
+            }
+        }
+    }
+
+    public Task DeleteMembershipTableEntries(string clusterId) => Run(session => session.Sql($"DELETE FROM {_database.Silos}").Execute());
+
+    public Task CleanupDefunctSiloEntries(DateTimeOffset beforeDate) => Run(session => Read(session, null).Members
+        .Where(static row => row.Item1.Status == SiloStatus.Dead)
+        .Sum(row => session.Sql(
+            $"DELETE FROM {_database.Silos} WHERE address = $1 AND alive_at < now() - $2", row.Item1.SiloAddress.ToParsableString(), DateTimeOffset.UtcNow - beforeDate).Execute()));
+
+    public Task<MembershipTableData> ReadRow(SiloAddress key) => Run(session => Read(session, key));
+
+    public Task<MembershipTableData> ReadAll() => Run(session => Read(session, null));
+
+    public Task<bool> InsertRow(MembershipEntry entry, TableVersion tableVersion) => Write(
+        tableVersion,
+        $"INSERT INTO {_database.Silos} (address, version, entry, alive_at) VALUES ($1, $2, $3, now()) ON CONFLICT DO NOTHING",
+        [entry.SiloAddress.ToParsableString(), (long)tableVersion.Version, Encode(entry)]);
+
+    public Task<bool> UpdateRow(MembershipEntry entry, string etag, TableVersion tableVersion) => Write(
+        tableVersion,
+        $"UPDATE {_database.Silos} SET version = $2, entry = $3, alive_at = CASE WHEN $5 THEN now() ELSE alive_at END WHERE address = $1 AND version = $4",
+        [
+            entry.SiloAddress.ToParsableString(), (long)tableVersion.Version, Encode(entry), long.Parse(etag, CultureInfo.InvariantCulture),
+            entry.SiloAddress.Equals(_silo.SiloAddress),
+        ]);
+
+    public async Task UpdateIAmAlive(MembershipEntry entry)
+    {
+        try
+        {
+            await Run(session => session.Sql($"UPDATE {_database.Silos} SET alive_at = now() WHERE address = $1", entry.SiloAddress.ToParsableString()).Execute());
+        }
+        catch (Exception exception) when (PostgresErrors.IsTransient(exception))
+        {
+            // The next heartbeat retries, and the log's own connections report the outage.
+        }
+    }
+
+    private Task<bool> Write(TableVersion version, string sql, object[] values) => Run(session =>
+    {
+        using var transaction = session.BeginTransaction();
+        var advance = session.Sql($"UPDATE {_database.SiloTable} SET version = $1 WHERE version = $2", (long)version.Version, long.Parse(version.VersionEtag, CultureInfo.InvariantCulture));
+        if (advance.Execute() == 0 || session.Sql(sql, values).Execute() == 0)
+        {
+            return false;
+        }
+
+        transaction.Commit();
+        return true;
+    });
+
+    /// <summary>Runs work. A stopping server waits briefly for the database, and not at all after one failure: the other silos will detect its exit.</summary>
+    private async Task<T> Run<T>(Func<PostgresSession, T> work)
+    {
+        if (!_stopping.IsCancellationRequested)
+        {
+            return await _database.Run(work);
+        }
+
+        try
+        {
+            return _hasFailedWhileStopping ? throw new TimeoutException("The database is unavailable.") : await _database.Run(work).WaitAsync(TimeoutWhileStopping);
+        }
+        catch
+        {
+            _hasFailedWhileStopping = true;
+            throw;
+        }
+    }
+
+    // One statement, so that the rows and the version are consistent.
+    private MembershipTableData Read(PostgresSession session, SiloAddress? silo)
+    {
+        var select = session.Sql(
+            $"""
+            SELECT silo_table.version, silo.version, silo.entry, now() - silo.alive_at
+            FROM {_database.SiloTable} AS silo_table LEFT JOIN {_database.Silos} AS silo ON $1 = '' OR silo.address = $1
+            """,
+            silo?.ToParsableString() ?? "");
+        var rows = new List<Tuple<MembershipEntry, string>>();
+        var version = new TableVersion(0, "0");
+        foreach (var row in select.Stream(static row => row))
+        {
+            var number = row.GetInt64(0);
+            version = new TableVersion((int)number, number.ToString(CultureInfo.InvariantCulture));
+            if (!row.IsDBNull(1))
+            {
+                var (etag, entry) = (row.GetInt64(1).ToString(CultureInfo.InvariantCulture), Decode(row.GetString(2)));
+
+                // Only the age of the heartbeat is used, so the clocks of the members need not agree.
+                entry.IAmAliveTime = DateTime.UtcNow - row.GetFieldValue<TimeSpan>(3);
+                rows.Add(Tuple.Create(entry, etag));
+            }
+        }
+
+        return new MembershipTableData(rows, version);
+    }
+
+    private static string Encode(MembershipEntry entry) => JsonSerializer.Serialize(new Row(
+        entry.SiloAddress.ToParsableString(),
+        entry.Status,
+        entry.HostName,
+        entry.SiloName,
+        entry.RoleName,
+        entry.ProxyPort,
+        entry.StartTime,
+        entry.SuspectTimes?.Select(static suspect => new Suspicion(suspect.Item1.ToParsableString(), suspect.Item2)).ToList() ?? []), RowJson.Default.Row);
+
+    private static MembershipEntry Decode(string text)
+    {
+        var row = JsonSerializer.Deserialize(text, RowJson.Default.Row)!;
+        return new MembershipEntry
+        {
+            SiloAddress = SiloAddress.FromParsableString(row.Address),
+            Status = row.Status,
+            HostName = row.HostName ?? "",
+            SiloName = row.SiloName ?? "",
+            RoleName = row.RoleName,
+            ProxyPort = row.ProxyPort,
+            StartTime = row.StartTime,
+            SuspectTimes = [.. row.Suspicions.Select(static suspicion => Tuple.Create(SiloAddress.FromParsableString(suspicion.By), suspicion.At))],
+        };
+    }
+
+    private sealed record Row(
+        string Address, SiloStatus Status, string? HostName, string? SiloName, string? RoleName, int ProxyPort, DateTime StartTime, List<Suspicion> Suspicions);
+
+    private sealed record Suspicion(string By, DateTime At);
+
+    [JsonSerializable(typeof(Row))]
+    private sealed partial class RowJson : JsonSerializerContext;
+}

@@ -1,0 +1,19 @@
+using System.Diagnostics;
+using Granary.Mvcc.Evaluation;
+
+namespace Granary.Replication.Commits;
+
+/// <summary>A batch of evaluated writes, with what the sequencer needs to detect a conflict.</summary>
+/// <param name="Evaluation">The commits. Their revisions are renumbered to match the batch's position in the log.</param>
+/// <param name="EvaluatedAt">The applied index of the state on which the batch was evaluated.</param>
+/// <param name="Term">The term in which it was evaluated.</param>
+/// <param name="RangeMapVersion">The version of the range map by which it was routed.</param>
+/// <param name="Fence">Called at most once, after all other conflict checks have passed. False rejects the batch.</param>
+/// <param name="Requests">The trace contexts of the batch's sampled requests.</param>
+public sealed record CommitBatch(
+    BatchEvaluation Evaluation,
+    long EvaluatedAt,
+    long Term,
+    long RangeMapVersion,
+    Func<bool>? Fence,
+    IReadOnlyList<ActivityContext> Requests);

@@ -1,0 +1,242 @@
+using System.Diagnostics;
+using Granary.Log;
+using Granary.Mvcc.Auth;
+using Granary.Mvcc.Errors;
+using Granary.Storage.Replicas;
+using Granary.Storage.Stores;
+using Microsoft.Extensions.Logging;
+
+namespace Granary.Replication.Commits;
+
+/// <summary>
+/// Orders, persists and applies writes. One thread takes all pending records, assigns their indexes and revisions, flushes them together,
+/// applies them to the replica and responds. Nothing is acknowledged or visible before it is durable.
+/// </summary>
+public sealed partial class CommitLog : ICommitLog, IDisposable
+{
+    // How often to check for disk space during a shortage.
+    private static readonly TimeSpan ShortageCheckInterval = TimeSpan.FromSeconds(1);
+
+    private static readonly TimeSpan FullStoreRetryInterval = TimeSpan.FromMilliseconds(100);
+
+    private readonly IRecordLog _records;
+    private readonly Replica _replica;
+    private readonly ILogger _logger;
+    private readonly Thread _thread;
+    private readonly LogCapacity _space;
+    private readonly GroupCommit _groups;
+    private readonly CancellationTokenRegistration _ownLoss;
+    private readonly WaitingRecords _waiting;
+    private readonly CommitLogMetrics _metrics;
+    private readonly ReplicaFlush _replicaFlush;
+    private readonly TaskCompletionSource _failed = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private readonly bool _flushesAtClose;
+    private volatile string? _failure;
+    private bool _isClosed;
+
+    private CommitLog(IRecordLog records, Replica replica, CommitLogOptions options, ILogger logger)
+    {
+        _records = records;
+        _replica = replica;
+        _logger = logger;
+        _metrics = options.Metrics;
+        _waiting = new WaitingRecords(_metrics);
+        _replicaFlush = new ReplicaFlush(records, replica, options.MaxReplayBytes, logger);
+        _space = new LogCapacity(records, _replicaFlush, options.Room, logger);
+        _groups = new GroupCommit(records, replica, _replicaFlush, _space, options, logger);
+        _flushesAtClose = options.FlushesAtClose;
+        replica.WhenFull = WaitForSpace;
+        _thread = new Thread(Run) { IsBackground = true, Name = "granary commit log" };
+        _thread.Start();
+        _ownLoss = records.Lost.UnsafeRegister(static log => ((CommitLog)log!)._waiting.Wake(), this);
+    }
+
+    public long Term => _replica.State.Term;
+
+    public string? Failure => _failure;
+
+    public Task Failed => _failed.Task;
+
+    public bool IsLeading => _failure is null && _records.IsLeading;
+
+    public ValueTask ConfirmLeadership(CancellationToken cancellationToken) => _records.ConfirmLeadership(cancellationToken);
+
+    public string? Shortage => _space.Shortage;
+
+    /// <summary>Takes over a log whose records have all been applied to the replica, and starts a new term in it.</summary>
+    /// <exception cref="LogFullException">There is no disk space for the record that starts the term.</exception>
+    /// <exception cref="LogFailedException">That record could not be made durable.</exception>
+    /// <exception cref="StoreFullException">The store has no disk space for that record.</exception>
+    public static CommitLog Open(IRecordLog records, Replica replica, CommitLogOptions options, ILogger logger) =>
+        new(records, replica, options, logger);
+
+    public Task<AppendOutcome> Append(CommitBatch batch)
+    {
+        var pending = new PendingBatch(batch);
+        _waiting.Add(pending);
+        return pending.Completion.Task;
+    }
+
+    public Task Compact(long revision, Caller caller)
+    {
+        var pending = new PendingCompaction(revision, caller);
+        _waiting.Add(pending);
+        return pending.Completion.Task;
+    }
+
+    public Task SetAlarm(AlarmRecord alarm, Caller caller) => AppendAsIs(alarm, caller);
+
+    public Task ChangeAuth(Func<AuthState, AuthChange?> evaluate)
+    {
+        var pending = new PendingAuthChange(evaluate);
+        _waiting.Add(pending);
+        return pending.Completion.Task;
+    }
+
+    public Task SetPeerUrls(PeerUrlsRecord peerUrls, Caller caller) => AppendAsIs(peerUrls, caller);
+
+    /// <summary>Stops accepting records, and waits until the pending ones are processed.</summary>
+    public void Finish()
+    {
+        _waiting.Stop();
+        _thread.Join();
+    }
+
+    /// <summary>
+    /// Processes the pending records, flushes the replica if so configured, and closes the log. The flush leaves nothing to replay.
+    /// </summary>
+    public void Close()
+    {
+        if (Interlocked.Exchange(ref _isClosed, true))
+        {
+            return;
+        }
+
+        Finish();
+        if (_flushesAtClose)
+        {
+            _replicaFlush.Wait();
+        }
+
+        if (_failure is null)
+        {
+            if (_flushesAtClose)
+            {
+                _replicaFlush.Run();
+            }
+
+            _records.Close();
+        }
+    }
+
+    public void Dispose()
+    {
+        _ownLoss.Dispose();
+        Close();
+        _records.Dispose();
+    }
+
+    private Task AppendAsIs(LogRecord record, Caller caller)
+    {
+        var pending = new PendingMemberRecord(record, caller);
+        _waiting.Add(pending);
+        return pending.Completion.Task;
+    }
+
+    private bool CanApplyDeferred => _failure is null && _replica.CanApplyDeferred;
+
+    private bool IsLost => _records.Lost.IsCancellationRequested && _failure is null;
+
+    // How long the log's thread waits when there is nothing to write.
+    private TimeSpan WaitTimeout() => CanApplyDeferred || IsLost ? TimeSpan.Zero : _space.IsSought ? ShortageCheckInterval : Timeout.InfiniteTimeSpan;
+
+    private void Run()
+    {
+        var group = new List<PendingRecord>();
+        var looked = Stopwatch.GetTimestamp();
+        while (_waiting.Take(ref group, WaitTimeout))
+        {
+            try
+            {
+                if (IsLost)
+                {
+                    throw new InvalidOperationException("Leadership was lost.");
+                }
+
+                if (group.Count > 0)
+                {
+                    _groups.Commit(group);
+                }
+
+                for (var steps = _replica.DeferredSteps; steps > 0 && CanApplyDeferred; steps--)
+                {
+                    _replica.ApplyDeferred();
+                    _replica.Publish();
+
+                    // Like a record, this step is only in memory until the replica is flushed.
+                    _replicaFlush.Note(1);
+                }
+
+                if (_space.IsSought && Stopwatch.GetElapsedTime(looked) >= ShortageCheckInterval)
+                {
+                    looked = Stopwatch.GetTimestamp();
+                    _space.Look();
+                }
+            }
+            catch (Exception exception)
+            {
+                FailForGood(group, exception);
+            }
+
+            _metrics.Pending.Add(-group.Count);
+            group.Clear();
+        }
+    }
+
+    /// <summary>
+    /// Called when a durable record cannot be applied because the disk is full. Writes that arrive in the meantime are rejected, and the
+    /// apply is retried repeatedly. The store itself checks for disk space every few seconds.
+    /// </summary>
+    /// <returns>Whether to retry.</returns>
+    private bool WaitForSpace(StoreFullException exception)
+    {
+        _space.Lacks(exception);
+        var goesOn = _waiting.WaitFor(FullStoreRetryInterval);
+        _waiting.Refuse(goesOn ? EtcdError.NoSpace : EtcdError.Stopped);
+        return goesOn;
+    }
+
+    private void FailForGood(List<PendingRecord> group, Exception exception)
+    {
+        _failure = exception.Message;
+        _waiting.Close();
+
+        if (_records.Lost.IsCancellationRequested)
+        {
+            Log.Lost(_logger, group.Count);
+        }
+        else
+        {
+            Log.Failed(_logger, exception);
+            _replica.StopDeferred(new EtcdException(EtcdError.Stopped));
+        }
+
+        foreach (var pending in group)
+        {
+            pending.Fail(new EtcdException(EtcdError.Timeout, outcomeUnknown: true));
+        }
+
+        var unwritten = _waiting.Refuse(_records.Lost.IsCancellationRequested ? EtcdError.LeaderChanged : EtcdError.Stopped);
+        _failed.TrySetResult();
+        _metrics.FailedRecords.Add(group.Count + unwritten);
+    }
+
+    private static partial class Log
+    {
+        [LoggerMessage(1, LogLevel.Critical, "The commit log failed; the server cannot accept any more writes.")]
+        public static partial void Failed(ILogger logger, Exception exception);
+
+        [LoggerMessage(4, LogLevel.Warning, "Leadership was lost: the outcome of {Count} records is unknown.")]
+        public static partial void Lost(ILogger logger, int count);
+    }
+}

@@ -1,0 +1,55 @@
+using Granary.Mvcc.Auth;
+using Granary.Storage.Replicas;
+
+namespace Granary.Replication.Commits;
+
+/// <summary>The total order of all writes of this term.</summary>
+public interface ICommitLog
+{
+    /// <summary>The term in which this process is the leader.</summary>
+    long Term { get; }
+
+    /// <summary>The reason why the log has failed permanently, or null.</summary>
+    string? Failure { get; }
+
+    /// <summary>Completes when the log has failed permanently. The process is then unusable and must exit.</summary>
+    Task Failed { get; }
+
+    /// <summary>The reason why writes that need disk space are temporarily rejected, or null.</summary>
+    string? Shortage { get; }
+
+    /// <summary>Whether this process is currently the only one that can write.</summary>
+    bool IsLeading { get; }
+
+    /// <summary>
+    /// Confirms leadership: returns once it is certain that no other process wrote until after the call started. A subsequent local read is
+    /// then at least as recent as any response sent before the call.
+    /// </summary>
+    /// <exception cref="Mvcc.Errors.EtcdException">Another process is the leader, or leadership could not be confirmed in time.</exception>
+    ValueTask ConfirmLeadership(CancellationToken cancellationToken);
+
+    /// <summary>Sequences a batch, makes it durable and applies it.</summary>
+    /// <exception cref="Mvcc.Errors.EtcdException">The batch was not written, or its outcome is unknown.</exception>
+    Task<AppendOutcome> Append(CommitBatch batch);
+
+    /// <summary>Compacts to a revision. Returns once older revisions can no longer be read.</summary>
+    /// <exception cref="Mvcc.Errors.EtcdException">The revision is already compacted or in the future, or the append failed as it can for a
+    /// batch.</exception>
+    Task Compact(long revision, Caller caller);
+
+    /// <summary>Raises or disarms an alarm. Returns once the change applies to every write that is evaluated.</summary>
+    /// <exception cref="Mvcc.Errors.EtcdException">As for a batch.</exception>
+    Task SetAlarm(AlarmRecord alarm, Caller caller);
+
+    /// <summary>
+    /// Changes users, roles or whether authentication is enabled. Returns once the change applies to every request that is evaluated.
+    /// </summary>
+    /// <param name="evaluate">Computes the change from the state after all sequenced records, or returns null if nothing changes. It is
+    /// called once, on the log's thread, and an exception that it throws becomes the outcome.</param>
+    /// <exception cref="Mvcc.Errors.EtcdException">As for a batch, or thrown by <paramref name="evaluate"/>.</exception>
+    Task ChangeAuth(Func<AuthState, AuthChange?> evaluate);
+
+    /// <summary>Records the URLs at which other members reach this member.</summary>
+    /// <exception cref="Mvcc.Errors.EtcdException">As for a batch.</exception>
+    Task SetPeerUrls(PeerUrlsRecord peerUrls, Caller caller);
+}

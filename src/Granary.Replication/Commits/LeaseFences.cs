@@ -1,0 +1,73 @@
+using Granary.Mvcc.Evaluation;
+
+namespace Granary.Replication.Commits;
+
+/// <summary>
+/// Tracks the log index at which each lease was last granted or revoked, and at which its set of keys last changed. A batch that read one
+/// of these facts at an earlier index conflicts.
+/// </summary>
+internal sealed class LeaseFences
+{
+    private const int MaxEntries = 200_000;
+
+    private readonly Dictionary<long, long> _changed = [];
+    private readonly Dictionary<long, long> _touched = [];
+
+    // The entries up to this index were discarded to bound memory. A batch that involves leases and was evaluated earlier conflicts.
+    private long _forgotten;
+
+    /// <summary>Whether the leases that a batch depends on are unchanged.</summary>
+    /// <param name="facts">The batch's read set of leases.</param>
+    /// <param name="evaluatedAt">The applied index of the state on which the batch was evaluated.</param>
+    public bool Hold(LeaseFacts facts, long evaluatedAt)
+    {
+        if (facts.IsEmpty)
+        {
+            return true;
+        }
+
+        if (evaluatedAt < _forgotten)
+        {
+            return false;
+        }
+
+        foreach (var lease in facts.Looked)
+        {
+            if (_changed.GetValueOrDefault(lease) > evaluatedAt)
+            {
+                return false;
+            }
+        }
+
+        foreach (var lease in facts.Read)
+        {
+            if (_touched.GetValueOrDefault(lease) > evaluatedAt)
+            {
+                return false;
+            }
+        }
+
+        return true;
+    }
+
+    /// <summary>Records the lease changes of a sequenced batch.</summary>
+    public void Note(LeaseFacts facts, IReadOnlyList<LeaseChange> changes, long index)
+    {
+        foreach (var lease in facts.Touched)
+        {
+            _touched[lease] = index;
+        }
+
+        foreach (var change in changes)
+        {
+            _changed[change.Id] = index;
+        }
+
+        if (_changed.Count + _touched.Count > MaxEntries)
+        {
+            _changed.Clear();
+            _touched.Clear();
+            _forgotten = index;
+        }
+    }
+}

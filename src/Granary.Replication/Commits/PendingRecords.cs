@@ -1,0 +1,91 @@
+using Granary.Mvcc.Auth;
+using Granary.Mvcc.Errors;
+using Granary.Storage.Replicas;
+
+namespace Granary.Replication.Commits;
+
+/// <summary>
+/// A record that waits to be sequenced and then flushed. <see cref="Commit"/> or <see cref="Fail"/> completes its caller's task.
+/// </summary>
+internal abstract class PendingRecord
+{
+    public LogRecord? Record { get; set; }
+
+    public long Index { get; set; }
+
+    public abstract void Commit();
+
+    public abstract void Fail(Exception exception);
+}
+
+/// <summary>A batch of writes that a grain has evaluated.</summary>
+internal sealed class PendingBatch(CommitBatch batch) : PendingRecord
+{
+    public CommitBatch Batch => batch;
+
+    public TaskCompletionSource<AppendOutcome> Completion { get; } = new(TaskCreationOptions.RunContinuationsAsynchronously);
+
+    public override void Commit() => Completion.TrySetResult(AppendOutcome.Committed);
+
+    public override void Fail(Exception exception) => Completion.TrySetException(exception);
+}
+
+/// <summary>
+/// A record that changes no key. Its outcome may depend on earlier records of the same group, which are not yet durable, so even a
+/// rejection is reported only after the group's flush.
+/// </summary>
+internal abstract class PendingSystemRecord : PendingRecord
+{
+    private EtcdException? _refused;
+
+    public TaskCompletionSource Completion { get; } = new(TaskCreationOptions.RunContinuationsAsynchronously);
+
+    public void Refuse(EtcdException exception) => _refused = exception;
+
+    public override void Commit()
+    {
+        if (_refused is null)
+        {
+            Completion.TrySetResult();
+        }
+        else
+        {
+            Fail(_refused);
+        }
+    }
+
+    public override void Fail(Exception exception) => Completion.TrySetException(exception);
+}
+
+/// <summary>A requested compaction.</summary>
+internal sealed class PendingCompaction(long revision, Caller caller) : PendingSystemRecord
+{
+    public Caller Caller => caller;
+
+    public long Revision => revision;
+}
+
+/// <summary>An alarm, or the URLs of this member.</summary>
+internal sealed class PendingMemberRecord(LogRecord content, Caller caller) : PendingSystemRecord
+{
+    public Caller Caller => caller;
+
+    public LogRecord Content => content;
+}
+
+/// <summary>A request that may change users, roles or whether authentication is enabled.</summary>
+internal sealed class PendingAuthChange(Func<AuthState, AuthChange?> evaluate) : PendingSystemRecord
+{
+    public AuthRecord? Evaluate(AuthState state)
+    {
+        try
+        {
+            return evaluate(state) is { } change ? new AuthRecord(change) : null;
+        }
+        catch (EtcdException exception)
+        {
+            Refuse(exception);
+            return null;
+        }
+    }
+}

@@ -1,0 +1,35 @@
+namespace Granary.Replication.Roles;
+
+/// <summary>This process's view of the cluster's leader, and of how far its own replica lags.</summary>
+public interface ILeadership
+{
+    /// <summary>This process's member ID; 0 until it has one.</summary>
+    ulong MemberId { get; }
+
+    /// <summary>Whether this member is a learner, which follows but never becomes the leader.</summary>
+    bool IsLearner { get; }
+
+    /// <summary>The most recent known leader.</summary>
+    Leader Leader { get; }
+
+    /// <summary>Whether the leader is sending heartbeats.</summary>
+    bool IsLeaderAlive { get; }
+
+    /// <summary>Waits for a leader that sends heartbeats and serves requests, and returns it.</summary>
+    /// <exception cref="Mvcc.Errors.EtcdException">No such leader appeared before the timeout.</exception>
+    ValueTask<Leader> WaitForLeader(CancellationToken cancellationToken);
+
+    /// <summary>
+    /// Reports that the leader was unreachable. Callers that need a leader then wait for its next heartbeat, or for another leader's.
+    /// </summary>
+    void ReportUnreachable(Leader leader);
+
+    /// <summary>Waits until the leader differs from the given one, or this process has made progress in following it.</summary>
+    Task Changed(Leader seen, CancellationToken cancellationToken);
+
+    /// <summary>Waits until this process has applied the record with the given index.</summary>
+    ValueTask WaitForApplied(long index, CancellationToken cancellationToken);
+
+    /// <summary>Waits until this process's replica has reached the given revision.</summary>
+    ValueTask WaitForRevision(long revision, CancellationToken cancellationToken);
+}

@@ -1,0 +1,66 @@
+namespace Granary.Replication.Roles;
+
+/// <summary>
+/// The leader as known to this process, for callers that query it or wait for a change. Only one thread changes it; any thread may record or reset
+/// the leader's last heartbeat.
+/// </summary>
+internal sealed class KnownLeader : IDisposable
+{
+    private volatile Leader _leader = new(0, 0, 0, "", IsOwn: false, CancellationToken.None);
+    private volatile TaskCompletionSource _changed = NewChange();
+    private CancellationTokenSource? _over;
+
+    /// <summary>The current or most recent leader.</summary>
+    public Leader Leader => _leader;
+
+    /// <summary>The time of the leader's last heartbeat.</summary>
+    public LastTime LastHeartbeat { get; } = new();
+
+    /// <summary>Completes at the next change. A caller that reads this before it reads the leader misses no change.</summary>
+    public Task NextChange => _changed.Task;
+
+    /// <summary>Waits until the given leader is replaced, or anything else about it changes.</summary>
+    public async Task Changed(Leader seen, CancellationToken cancellationToken)
+    {
+        var changed = NextChange;
+        if (ReferenceEquals(_leader, seen))
+        {
+            await changed.WaitAsync(cancellationToken);
+        }
+    }
+
+    /// <summary>Ends the term, and cancels the calls that wait for its leader.</summary>
+    public void End()
+    {
+        LastHeartbeat.Forget();
+        _leader = _leader with { IsOwn = false };
+        _ = _over?.CancelAsync();
+        NotifyChanged();
+    }
+
+    /// <summary>
+    /// Starts a term after the previous one has ended. Waiters are notified by <see cref="NotifyChanged"/> once everything else is ready.
+    /// </summary>
+    /// <param name="term">The number of the term.</param>
+    /// <param name="leaderId">An ID unique to this leader.</param>
+    /// <param name="memberId">The leader's member ID.</param>
+    /// <param name="silo">The address of the leader's silo.</param>
+    /// <param name="isOwn">Whether this process is the leader.</param>
+    public void Begin(long term, long leaderId, ulong memberId, string silo, bool isOwn)
+    {
+        _over = new CancellationTokenSource();
+        _leader = new Leader(term, (ulong)leaderId, memberId, silo, isOwn, _over.Token);
+    }
+
+    /// <summary>Wakes the waiters, so that they check again.</summary>
+    public void NotifyChanged()
+    {
+        var changed = _changed;
+        _changed = NewChange();
+        changed.TrySetResult();
+    }
+
+    public void Dispose() => _over?.Dispose();
+
+    private static TaskCompletionSource NewChange() => new(TaskCreationOptions.RunContinuationsAsynchronously);
+}

@@ -1,0 +1,19 @@
+namespace Granary.Replication.Roles;
+
+/// <summary>
+/// The time of an event's last occurrence, on a clock that keeps running while the machine is suspended. It is thread-safe.
+/// </summary>
+internal sealed class LastTime
+{
+    // long.MinValue means that the event never occurred or was reset.
+    private long _at = long.MinValue;
+
+    /// <summary>Records that the event occurred now.</summary>
+    public void Note() => Interlocked.Exchange(ref _at, BootClock.Instance.GetTimestamp());
+
+    /// <summary>Discards the last occurrence.</summary>
+    public void Forget() => Interlocked.Exchange(ref _at, long.MinValue);
+
+    /// <summary>Whether the event occurred within the given time.</summary>
+    public bool IsWithin(TimeSpan time) => Interlocked.Read(ref _at) is not long.MinValue and var at && BootClock.Instance.GetElapsedTime(at) < time;
+}

@@ -1,0 +1,88 @@
+using Granary.Mvcc.Errors;
+
+namespace Granary.Replication.Roles;
+
+/// <summary>The leader lease: the time, by this process's clock, until which no other member can become the leader.</summary>
+/// <param name="leaseTime">How long followers wait without seeing a heartbeat before one of them takes over.</param>
+/// <param name="timeout">How long a caller waits for leadership to be confirmed before it times out.</param>
+/// <param name="clock">A clock that keeps running while the machine is suspended.</param>
+/// <param name="lost">Canceled when this process learns that it is no longer the leader.</param>
+/// <remarks>
+/// <para>
+/// The lease lets the leader serve linearizable reads without a round trip to the database. The invariant is that the lease ends before any
+/// follower may take over. A follower takes over only after it has seen the heartbeat counter unchanged for the full lease time on its own
+/// clock. The leader counts from when it sent the last acknowledged heartbeat, which is earlier than any follower can have seen it, and
+/// uses only 90% of the lease time. So clocks need not agree on the time, only approximately on its rate. A leader that resigns ends its
+/// lease before it releases the leadership row.
+/// </para>
+/// <para>
+/// A read checks the lease after the request arrives and before it reads. If the lease is valid at that moment, no later leader can have
+/// acknowledged a write before the request arrived, so the local replica has every such write. If it has lapsed, the caller waits for the
+/// next acknowledged heartbeat, and fails on a timeout or on the loss of leadership.
+/// </para>
+/// <para>
+/// The safety of appends does not depend on the lease: the database checks the term in every append, so a deposed leader cannot append even
+/// if it has not yet noticed the new term. If a hypervisor pauses the machine without its clock advancing, a deposed leader can serve stale
+/// reads for the rest of its lease.
+/// </para>
+/// </remarks>
+internal sealed class LeaderLease(TimeSpan leaseTime, TimeSpan timeout, TimeProvider clock, CancellationToken lost)
+{
+    // The remaining 10% allows for clocks that run at different rates.
+    private const double Margin = 0.9;
+
+    private readonly Lock _lock = new();
+    private TaskCompletionSource _next = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private long _until;
+
+    /// <summary>Whether the lease is valid now, so that no other member can be the leader.</summary>
+    public bool Holds => clock.GetTimestamp() < Interlocked.Read(ref _until) && !lost.IsCancellationRequested;
+
+    /// <summary>Extends the lease after the database has acknowledged a heartbeat that was sent at this timestamp.</summary>
+    public void Extend(long sentAt)
+    {
+        TaskCompletionSource waiting;
+        lock (_lock)
+        {
+            var until = sentAt + (long)(leaseTime.TotalSeconds * Margin * clock.TimestampFrequency);
+            if (until <= _until)
+            {
+                return;
+            }
+
+            Interlocked.Exchange(ref _until, until);
+            (waiting, _next) = (_next, new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously));
+        }
+
+        waiting.TrySetResult();
+    }
+
+    /// <summary>Ends the lease, so that another member may safely become the leader.</summary>
+    public void End() => Interlocked.Exchange(ref _until, 0);
+
+    /// <summary>Returns once this process is confirmed to have been the leader at some point after the call started.</summary>
+    /// <exception cref="EtcdException">Leadership was lost, or could not be confirmed in time.</exception>
+    public ValueTask Wait(CancellationToken cancellationToken) => Holds ? default : AwaitNext(cancellationToken);
+
+    private async ValueTask AwaitNext(CancellationToken cancellationToken)
+    {
+        var start = clock.GetTimestamp();
+        while (!Holds)
+        {
+            Task next;
+            lock (_lock)
+            {
+                next = _next.Task;
+            }
+
+            EtcdException.ThrowIf(lost.IsCancellationRequested ? EtcdError.LeaderChanged : null);
+            var left = timeout - clock.GetElapsedTime(start);
+            EtcdException.ThrowIf(left <= TimeSpan.Zero ? EtcdError.Timeout : null);
+
+            // The loss of leadership ends the wait as well.
+            using var either = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, lost);
+            await next.WaitAsync(left, either.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            cancellationToken.ThrowIfCancellationRequested();
+        }
+    }
+}

@@ -1,8 +1,0 @@
-namespace Granary.Server.Configuration;
-
-/// <summary>What --auto-compaction-retention counts.</summary>
-internal enum AutoCompactionMode
-{
-    Periodic,
-    Revision,
-}

@@ -1,8 +1,0 @@
-namespace Granary.Server.Configuration;
-
-/// <summary>How log lines look.</summary>
-internal enum LogFormat
-{
-    Text,
-    Json,
-}
