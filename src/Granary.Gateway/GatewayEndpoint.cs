@@ -1,6 +1,6 @@
-using Granary.Hosting.Configuration;
+using Granary.Api;
+using Granary.Api.Pipeline;
 using Grpc.Core;
-using Microsoft.AspNetCore.Http.Features;
 using Microsoft.AspNetCore.Server.Kestrel.Core;
 using Microsoft.AspNetCore.Server.Kestrel.Core.Features;
 using Microsoft.AspNetCore.WebSockets;
@@ -15,41 +15,38 @@ internal sealed class GatewayEndpoint
     private static readonly MinDataRate SlowestBody = new(bytesPerSecond: 240, gracePeriod: TimeSpan.FromSeconds(5));
 
     private readonly GatewayRoutes _routes;
-    private readonly RequestDelegate _grpc;
-    private readonly ServerOptions _options;
+    private readonly RequestPipeline _pipeline;
+    private readonly ApiOptions _options;
     private readonly WebSocketMiddleware _upgrades;
 
-    public GatewayEndpoint(GatewayRoutes routes, RequestDelegate grpc, ServerOptions options, ILoggerFactory loggers)
+    public GatewayEndpoint(RpcMethods methods, RequestPipeline pipeline, ApiOptions options, ILoggerFactory loggers)
     {
-        _routes = routes;
-        _grpc = grpc;
+        _routes = new GatewayRoutes(methods.All);
+        _pipeline = pipeline;
         _options = options;
         _upgrades = new WebSocketMiddleware(
-            context => context.WebSockets.IsWebSocketRequest ? new WebSocketCall(context, Call).Run() : Call(context),
-            Options.Create(new WebSocketOptions()),
-            loggers);
+            http => http.WebSockets.IsWebSocketRequest ? WebSocketCall.Run(http, Call) : Post(http), Options.Create(new WebSocketOptions()), loggers);
     }
 
-    public Task Serve(HttpContext context) => _upgrades.Invoke(context);
+    public Task Serve(HttpContext http) => _upgrades.Invoke(http);
 
-    private Task Call(HttpContext context)
+    private Task Post(HttpContext http)
     {
-        if (_routes.Find(context.Request.Path.Value!) is not { } method)
+        var method = _routes.Find(http.Request.Path.Value!);
+        if (method is not null && !HttpMethods.IsPost(http.Request.Method))
         {
-            return GatewayErrors.Write(context.Response, StatusCode.NotFound, "Not Found");
+            return GatewayErrors.Write(http.Response, StatusCode.Unimplemented, "Method Not Allowed");
         }
 
-        if (!HttpMethods.IsPost(context.Request.Method))
-        {
-            return GatewayErrors.Write(context.Response, StatusCode.Unimplemented, "Method Not Allowed");
-        }
-
-        if (!method.TakesStream && !HttpProtocol.IsHttp2(context.Request.Protocol)
-            && context.Features.Get<IHttpMinRequestBodyDataRateFeature>() is { } rate)
+        if (method is { Descriptor.IsClientStreaming: false } && !HttpProtocol.IsHttp2(http.Request.Protocol) && http.Features.Get<IHttpMinRequestBodyDataRateFeature>() is { } rate)
         {
             rate.MinDataRate = SlowestBody;
         }
 
-        return new GatewayCall(context, method, _grpc, _options).Run();
+        return Call(new JsonExchange(http, http.Request.BodyReader, new HttpResponder(http), Token: null, http.RequestAborted));
     }
+
+    private Task Call(JsonExchange exchange) => _routes.Find(exchange.Http.Request.Path.Value!) is { } method
+        ? new GatewayCall(exchange, method, _pipeline, _options.MaxMessageBytes).Run()
+        : exchange.Responder.WriteError(StatusCode.NotFound, "Not Found", isInStream: false);
 }

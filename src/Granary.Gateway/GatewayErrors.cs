@@ -14,14 +14,7 @@ internal static class GatewayErrors
     public static Task Write(HttpResponse response, StatusCode code, string text)
     {
         Prepare(response, code, text);
-        var body = Json(writer =>
-        {
-            writer.WritePropertyName("error");
-            writer.WriteText(text, isInStream: false);
-            writer.WriteNumber("code", (int)code);
-            writer.WritePropertyName("message");
-            writer.WriteText(text, isInStream: false);
-        });
+        var body = Body(code, text);
         response.ContentLength = body.Length;
         return response.Body.WriteAsync(body, 0, body.Length);
     }
@@ -34,8 +27,25 @@ internal static class GatewayErrors
             Prepare(response, code, text);
         }
 
+        var line = LastLine(code, text);
+        return response.Body.WriteAsync(line, 0, line.Length);
+    }
+
+    /// <summary>The error of a unary call.</summary>
+    public static byte[] Body(StatusCode code, string text) => Json(writer =>
+    {
+        writer.WritePropertyName("error");
+        writer.WriteText(text, isInStream: false);
+        writer.WriteNumber("code", (int)code);
+        writer.WritePropertyName("message");
+        writer.WriteText(text, isInStream: false);
+    });
+
+    /// <summary>The error that ends a stream.</summary>
+    public static byte[] LastLine(StatusCode code, string text)
+    {
         var status = HttpStatusOf.Code(code);
-        var line = Json(writer =>
+        return Json(writer =>
         {
             writer.WriteStartObject("error");
             writer.WriteNumber("grpc_code", (int)code);
@@ -46,7 +56,6 @@ internal static class GatewayErrors
             writer.WriteString("http_status", Microsoft.AspNetCore.WebUtilities.ReasonPhrases.GetReasonPhrase(status));
             writer.WriteEndObject();
         });
-        return response.Body.WriteAsync(line, 0, line.Length);
     }
 
     private static void Prepare(HttpResponse response, StatusCode code, string text)

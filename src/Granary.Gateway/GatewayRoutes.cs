@@ -1,6 +1,6 @@
 using Google.Api;
 using Google.Protobuf;
-using ServiceDescriptor = Google.Protobuf.Reflection.ServiceDescriptor;
+using Granary.Api.Pipeline;
 
 namespace Granary.Gateway;
 
@@ -11,15 +11,14 @@ internal sealed class GatewayRoutes
     private const string BetaPrefix = "/v3beta/";
     private const string Prefix = "/v3/";
 
-    private readonly Dictionary<string, GatewayMethod> _methods = [];
+    private readonly Dictionary<string, RpcMethod> _methods = [];
 
-    public GatewayRoutes(IEnumerable<ServiceDescriptor> services)
+    public GatewayRoutes(IEnumerable<RpcMethod> methods)
     {
-        foreach (var descriptor in services.SelectMany(service => service.Methods))
+        foreach (var method in methods)
         {
-            if (descriptor.GetOptions()?.GetExtension(AnnotationsExtensions.Http) is { } rule)
+            if (method.Descriptor.GetOptions()?.GetExtension(AnnotationsExtensions.Http) is { } rule)
             {
-                var method = new GatewayMethod(descriptor);
                 _methods.Add(rule.Post, method);
                 foreach (var alias in rule.AdditionalBindings)
                 {
@@ -33,6 +32,6 @@ internal sealed class GatewayRoutes
     public static bool Owns(string path) =>
         path.StartsWith(Prefix, StringComparison.Ordinal) || path.StartsWith(BetaPrefix, StringComparison.Ordinal);
 
-    public GatewayMethod? Find(string path) => _methods.GetValueOrDefault(
+    public RpcMethod? Find(string path) => _methods.GetValueOrDefault(
         path.StartsWith(BetaPrefix, StringComparison.Ordinal) ? string.Concat(Prefix, path.AsSpan(BetaPrefix.Length)) : path);
 }

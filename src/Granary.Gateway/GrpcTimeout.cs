@@ -8,6 +8,9 @@ internal static class GrpcTimeout
 {
     private const int MaxDigits = 8;
 
+    /// <summary>The longest timeout that a timer accepts.</summary>
+    public static readonly TimeSpan MaxTimeout = TimeSpan.FromDays(49);
+
     /// <summary>Reads the header; false if it is malformed.</summary>
     public static bool TryParse(StringValues header, out TimeSpan timeout)
     {

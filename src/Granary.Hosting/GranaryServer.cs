@@ -13,7 +13,7 @@ using Granary.Hosting.Listening;
 using Granary.Hosting.Logging;
 using Granary.Hosting.Membership;
 using Granary.Hosting.Tls;
-using Granary.Replication.Postgres;
+using Granary.Replication.Engines;
 using Granary.Replication.Roles;
 using Microsoft.AspNetCore.Connections;
 using Orleans.Configuration;
@@ -97,7 +97,7 @@ internal sealed partial class GranaryServer : IAsyncDisposable
     /// <exception cref="ServerFailedException">A service of the program has failed by then.</exception>
     public static async Task<GranaryServer> Start(ServerOptions options, CancellationToken cancellationToken, Action<ISiloBuilder>? configureSilo = null, bool isProgram = false)
     {
-        if (options.Engine == Engine.Postgres)
+        if (options.IsCluster)
         {
             PeerEndpoint.Of(options).MustBeFree();
         }
@@ -124,14 +124,13 @@ internal sealed partial class GranaryServer : IAsyncDisposable
             throw;
         }
 
-        builder.Services.AddGranaryStorage(storage.Replica, storage.Log);
-        builder.Services.AddSingleton(storage.TemporarySpace);
+        storage.AddTo(builder.Services);
         WebApplication app;
         try
         {
             if (options.AuditLog is { } audit)
             {
-                builder.Services.AddSingleton(new AuditLog(audit, TimeProvider.System));
+                builder.Services.AddSingleton(OpenAuditLog(audit));
             }
 
             var simple = new SimpleTokens(options.AuthTokenTtl, TimeProvider.System);
@@ -139,20 +138,20 @@ internal sealed partial class GranaryServer : IAsyncDisposable
             builder.Services.AddSingleton<ISessions>(simple);
             if (UsesTls(options))
             {
-                builder.Services.AddSingleton(Secured(options.Tls.HasCertificate ? options.Tls : MadeByItself(options), loggers));
+                builder.Services.AddSingleton(Secured(options.Tls.HasCertificate ? options.Tls : SelfSigned(options), loggers));
             }
 
-            if (storage.Database is { } database)
+            if (storage.Cluster is { } engine)
             {
-                builder.Services.AddSingleton(database);
-                var tls = options.ListenPeerUrls[0].IsSecure ? new PeerTls(options, database, loggers.CreateLogger<PeerTls>(), cancellationToken) : null;
+                var tls = options.ListenPeerUrls[0].IsSecure ? new PeerTls(options, engine, loggers.CreateLogger<PeerTls>()) : null;
+                await (tls?.RegisterCertificate(options.Name, cancellationToken) ?? Task.CompletedTask);
                 builder.Services.AddOptions<SiloConnectionOptions>().Configure<PeerTraffic>((connections, traffic) =>
                 {
                     tls?.Secure(connections);
                     traffic.Count(connections);
                 });
 
-                var name = PostgresStart.ClusterName(database, loggers.CreateLogger<SharedLog>(), cancellationToken);
+                var name = await engine.WhenAvailable(engine.ReadClusterName, loggers.CreateLogger<ClusterJoin>(), cancellationToken);
                 builder.Services.Configure<ClusterOptions>(cluster => (cluster.ClusterId, cluster.ServiceId) = (name, "granary"));
             }
 
@@ -272,16 +271,28 @@ internal sealed partial class GranaryServer : IAsyncDisposable
         SocketException or { InnerException: AddressInUseException } => $"cannot listen on {string.Join(", ", options.AllListenUrls)}: {SystemErrors.OfListener(exception)}",
         OrleansClusterConnectivityCheckFailedException =>
             "cannot join the cluster, because a running member does not respond at its peer URL: check the firewall, --initial-advertise-peer-urls and the peer TLS settings of all members",
-        PostgresUnusableException => $"--engine=postgres: {exception.Message}",
+        EngineFailedException failed => ServerStorage.Describe(failed, options),
         _ => null,
     };
+
+    private static AuditLog OpenAuditLog(string target)
+    {
+        try
+        {
+            return new AuditLog(target, TimeProvider.System);
+        }
+        catch (Exception exception) when (exception is IOException or UnauthorizedAccessException)
+        {
+            throw new SettingsException($"--audit-log: {target} cannot be written: {SystemErrors.OfFile(exception, target)}");
+        }
+    }
 
     private static bool UsesTls(ServerOptions options) => options.AllListenUrls.Any(static url => url.IsSecure);
 
     private static ServerTls Secured(TlsOptions options, ILoggerFactory loggers) => new(options, TimeProvider.System, loggers.CreateLogger<ServerTls>());
 
-    /// <summary>How connections are secured with a certificate that the server has made itself, in the data directory that is open by now.</summary>
-    private static TlsOptions MadeByItself(ServerOptions options) =>
+    /// <summary>The TLS settings with a self-signed certificate, which is kept in the data directory. That must be open.</summary>
+    private static TlsOptions SelfSigned(ServerOptions options) =>
         options.Engine == Engine.Memory ? throw new SettingsException(
             "--auto-tls keeps its certificate in the data directory, which --engine=memory does not have: set --cert-file and --key-file")
         : AutoCertificate.Use(options.Tls, DataDirectory.CertificatesIn(options.EffectiveDataDirectory), options.AllListenUrls);

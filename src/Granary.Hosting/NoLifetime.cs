@@ -1,5 +1,3 @@
-using Granary.Server;
-
 namespace Granary.Hosting;
 
 /// <summary>

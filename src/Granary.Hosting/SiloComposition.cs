@@ -4,7 +4,6 @@ using Granary.Grains.Hosting;
 using Granary.Grains.KeyRanges;
 using Granary.Hosting.Configuration;
 using Granary.Hosting.Membership;
-using Granary.Replication.Postgres;
 using Granary.WebConsole.GrainDashboard;
 using Orleans.Configuration;
 using Orleans.Runtime;
@@ -26,7 +25,7 @@ internal static class SiloComposition
         });
         silo.Services.AddSingleton<SiloFailure>();
         silo.Services.AddSingleton<IFatalErrorHandler>(static services => services.GetRequiredService<SiloFailure>());
-        if (options.Engine == Engine.Postgres)
+        if (options.IsCluster)
         {
             JoinOthers(silo, options);
         }
@@ -37,7 +36,7 @@ internal static class SiloComposition
 
         if (options.EnableGrainDashboard)
         {
-            silo.AddGrainDashboard(isAlone: options.Engine != Engine.Postgres);
+            silo.AddGrainDashboard(isAlone: !options.IsCluster);
         }
 
         silo.LeaveOutGrainsOfNoDashboard();
@@ -77,7 +76,6 @@ internal static class SiloComposition
     private static void JoinOthers(ISiloBuilder silo, ServerOptions options)
     {
         var peer = PeerEndpoint.Of(options);
-        silo.Services.AddSingleton<IMembershipTable, PostgresMembershipTable>();
         silo.Configure<SiloOptions>(one => one.SiloName = options.Name);
         silo.Configure<EndpointOptions>(endpoint =>
         {

@@ -1,4 +1,5 @@
 using System.Diagnostics.Metrics;
+using Granary.Api;
 using Granary.Api.Audit;
 using Granary.Api.Health;
 using Granary.Api.Identity;
@@ -17,6 +18,7 @@ using Granary.Hosting.Membership;
 using Granary.Hosting.Metrics;
 using Granary.Hosting.Tls;
 using Granary.Hosting.Tracing;
+using Granary.Storage.Replicas;
 using Granary.WebConsole;
 using Granary.WebConsole.GrainDashboard;
 using Microsoft.AspNetCore.Server.Kestrel.Transport.Sockets;
@@ -50,10 +52,10 @@ internal static class WebComposition
         // Before the silo, so that what its grains count when they come up is counted.
         builder.Services.AddGranaryMetrics(meters);
         builder.UseOrleans(silo => silo.UseGranary(options));
-        if (options.Engine == Engine.Postgres)
+        if (options.IsCluster)
         {
             // Starts after the silo, and before the client ports open.
-            builder.Services.AddHostedService<Campaign>();
+            builder.Services.AddHostedService<ClusterJoin>();
             builder.Services.AddHostedService(static services => services.GetRequiredService<MemberDirectory>());
             builder.Services.AddHostedService<PeerProbes>();
             builder.Services.AddSingleton<PeerMetrics>();
@@ -63,55 +65,25 @@ internal static class WebComposition
         }
 
         builder.Services.AddSingleton(options);
-        builder.Services.AddSingleton(_ => new RpcMetrics(EtcdServices.All, meters, options.ExtensiveMetrics));
         builder.Services.AddSingleton<BoundUrls>();
         builder.Services.AddSingleton<TrafficCounter>();
         builder.Services.AddSingleton(new ConnectionBound(options.MaxConnections, ConnectionBound.MaxSilentConnections));
-        builder.Services.AddSingleton<SlowRequests>();
         if (isProgram)
         {
             // It forces garbage collections, which an embedding application decides for itself.
             builder.Services.AddHostedService<MemoryReturn>();
         }
 
-        if (options.EnableConsole && options.EnableGrpcGateway)
+        if (options.EnableConsole)
         {
-            builder.Services.AddSingleton<History>();
-            builder.Services.AddSingleton<RangeRates>();
-            builder.Services.AddSingleton<RefusedRequests>();
-            builder.Services.AddSingleton<HistoryEndpoint>();
-            builder.Services.AddSingleton<ChildrenEndpoint>();
-            builder.Services.AddHostedService<HistorySampler>();
-            if (options.EnableGrainDashboard)
-            {
-                builder.Services.AddSingleton<DashboardSessions>();
-                builder.Services.AddSingleton<GrainDashboardEndpoint>();
-            }
+            builder.Services.AddGranaryConsole(new ConsoleOptions(options.ConsoleReadOnly, options.EnableGrpcGateway, options.EnableGrainDashboard));
         }
 
-        builder.Services.AddSingleton<HealthProbe>();
         builder.Services.AddSingleton<HealthMetrics>();
         builder.Services.AddSingleton<HealthEndpoints>();
-        builder.Services.AddSingleton(static _ => new GatewayRoutes(EtcdServices.All));
-        builder.Services.AddSingleton(new Passwords(options.BcryptCost));
-        builder.Services.AddSingleton<Callers>();
-        builder.Services.AddSingleton<SessionSharing>();
-        builder.Services.AddEtcdServices();
-        builder.Services.AddGrpc(grpc =>
-        {
-            grpc.MaxReceiveMessageSize = RequestSize.MaxMessageBytes(options);
-            grpc.MaxSendMessageSize = null;
-            grpc.EnableDetailedErrors = false;
-
-            // MethodTable responds to them.
-            grpc.IgnoreUnknownServices = true;
-            if (options.AuditLog is not null)
-            {
-                grpc.Interceptors.Add<AuditInterceptor>();
-            }
-        });
-        builder.Services.AddGrpcHealthChecks(health => health.UseHealthChecksCache = false)
-            .AddCheck<ReadinessHealthCheck>("readiness", HealthStatus.Unhealthy);
+        builder.Services.AddSingleton<GatewayEndpoint>();
+        builder.Services.AddGranaryApi(options.Api);
+        GrpcEndpoint.Register(builder.Services, options);
         builder.Services.AddGranaryTracing(options.Tracing);
         return builder;
     }
@@ -121,27 +93,28 @@ internal static class WebComposition
     {
         var app = builder.Build();
 
-        // The silo takes longer than all else together, and needs nothing of it.
+        // Building the silo takes longest, so the handlers are built concurrently with it.
         var silo = Task.Run(app.Services.GetRequiredService<Silo>);
-        var metrics = ((IApplicationBuilder)app).New();
-        metrics.UseGranaryMetrics();
-        var serveMetrics = metrics.Build();
-        app.Use(grpc => ActivatorUtilities.CreateInstance<HttpFront>(app.Services, grpc, serveMetrics).Serve);
-        var options = app.Services.GetRequiredService<ServerOptions>();
-        app.Use(new MethodTable(app.Services, routes => routes.MapEtcdServices(options)).Find);
-        app.UseMiddleware<ServedCalls>();
-        app.UseMiddleware<RequiredLeader>();
-        if (options.Engine == Engine.Postgres)
-        {
-            app.UseMiddleware<LearnerCalls>();
-        }
-
-        app.Run(MethodTable.Serve);
-
-        // The API's descriptors are slow to build, and a CPU is idle while the silo is built.
-        _ = EtcdServices.All;
+        app.Run(Front(app).Serve);
         await silo;
         app.Services.BeginInstruments();
         return app;
+    }
+
+    private static HttpFront Front(WebApplication app)
+    {
+        var services = app.Services;
+        var options = services.GetRequiredService<ServerOptions>();
+        var replica = services.GetRequiredService<Replica>();
+        var metrics = ((IApplicationBuilder)app).New();
+        metrics.UseGranaryMetrics();
+
+        // The console loads its files on first use.
+        var handlers = new HttpHandlers(
+            services.GetRequiredService<GrpcEndpoint>().Serve,
+            metrics.Build(),
+            options.EnableGrpcGateway ? services.GetRequiredService<GatewayEndpoint>().Serve : null,
+            options.EnableConsole ? http => services.GetRequiredService<ConsoleEndpoint>().Serve(http) : null);
+        return new HttpFront(handlers, services.GetRequiredService<HealthEndpoints>(), options, () => replica.State.Auth.IsEnabled, services.GetRequiredService<ILogger<HttpFront>>());
     }
 }

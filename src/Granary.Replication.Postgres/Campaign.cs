@@ -1,3 +1,4 @@
+using Granary.Replication.Engines;
 using Granary.Replication.Roles;
 using Microsoft.Extensions.Logging;
 
@@ -8,18 +9,18 @@ namespace Granary.Replication.Postgres;
 /// the lease time, measured on this process's clock.
 /// </summary>
 /// <param name="database">The database that holds the log.</param>
-/// <param name="options">The engine's settings.</param>
+/// <param name="times">The timing of elections.</param>
 /// <param name="candidate">This process's identity.</param>
 /// <param name="clock">A clock that keeps running while the machine is suspended.</param>
 /// <param name="follow">Called after each poll with the session and the leadership row, to read the new records.</param>
 /// <param name="logger">Logs changes of leader.</param>
 internal sealed partial class Campaign(
-    PostgresDatabase database, PostgresOptions options, Candidate candidate, TimeProvider clock, Action<PostgresSession, LeadershipRow> follow, ILogger logger)
+    PostgresDatabase database, ClusterTimes times, Candidate candidate, TimeProvider clock, Action<PostgresSession, LeadershipRow> follow, ILogger logger)
 {
     // The resolution of the system's timed waits.
     private static readonly TimeSpan Instant = TimeSpan.FromMilliseconds(1);
 
-    private readonly RetryLog _retries = new(database, logger);
+    private readonly RetryLog _retries = new(database.Place, logger);
 
     // The row as of the leader's last heartbeat, and when this process first saw it.
     private LeadershipRow? _seen;
@@ -28,7 +29,7 @@ internal sealed partial class Campaign(
 
     /// <summary>Waits until leadership is vacant, then starts a new term.</summary>
     /// <returns>The row of the new term, and the timestamp at which the takeover was sent.</returns>
-    /// <exception cref="PostgresUnusableException">The database cannot be used.</exception>
+    /// <exception cref="EngineFailedException">The database cannot be used.</exception>
     /// <exception cref="OperationCanceledException">The campaign was canceled.</exception>
     public (LeadershipRow Row, long SentAt) Win(CancellationToken cancellationToken)
     {
@@ -41,7 +42,7 @@ internal sealed partial class Campaign(
                 try
                 {
                     session ??= database.Connect();
-                    if (Look(session) is { } won)
+                    if (Poll(session) is { } won)
                     {
                         return won;
                     }
@@ -51,7 +52,7 @@ internal sealed partial class Campaign(
                     // Time without a connection does not count as a missed heartbeat, so the timer restarts.
                     session?.Dispose();
                     (session, _seen) = (null, null);
-                    _retries.Failed(exception);
+                    _retries.Failed(PostgresErrors.Describe(exception));
                 }
 
                 cancellationToken.WaitHandle.WaitOne(Pause());
@@ -63,7 +64,7 @@ internal sealed partial class Campaign(
         }
     }
 
-    private (LeadershipRow Row, long SentAt)? Look(PostgresSession session)
+    private (LeadershipRow Row, long SentAt)? Poll(PostgresSession session)
     {
         var row = LeadershipRow.Read(session, database);
         var seen = _seen;
@@ -82,7 +83,7 @@ internal sealed partial class Campaign(
 
         var sentAt = clock.GetTimestamp();
         var isFree = seen.IsReleased && (seen.Successor == 0 || seen.Successor == candidate.MemberId);
-        return (isFree || clock.GetElapsedTime(_seenAt, sentAt) > WaitTimeout(row)) && seen.TakeOver(session, database, options.LeaseTime, candidate) is { } taken
+        return (isFree || clock.GetElapsedTime(_seenAt, sentAt) > WaitTimeout(row)) && seen.TakeOver(session, database, times.LeaseTime, candidate) is { } taken
             ? (taken, sentAt)
             : null;
     }
@@ -90,11 +91,11 @@ internal sealed partial class Campaign(
     // Until the next heartbeat is due or the leader's lease runs out, whichever comes first.
     private TimeSpan Pause()
     {
-        var left = _seen is null ? options.HeartbeatInterval : WaitTimeout(_seen) - clock.GetElapsedTime(_seenAt) + Instant;
-        return left > Instant && left < options.HeartbeatInterval ? left : options.HeartbeatInterval;
+        var left = _seen is null ? times.HeartbeatInterval : WaitTimeout(_seen) - clock.GetElapsedTime(_seenAt) + Instant;
+        return left > Instant && left < times.HeartbeatInterval ? left : times.HeartbeatInterval;
     }
 
-    private TimeSpan WaitTimeout(LeadershipRow row) => row.LeaseTime > options.LeaseTime ? row.LeaseTime : options.LeaseTime;
+    private TimeSpan WaitTimeout(LeadershipRow row) => row.LeaseTime > times.LeaseTime ? row.LeaseTime : times.LeaseTime;
 
     private static partial class Log
     {

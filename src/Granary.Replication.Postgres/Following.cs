@@ -33,15 +33,16 @@ internal sealed class Following(PostgresDatabase database, Replica replica, Foll
     /// <summary>
     /// Handles one poll while this process is not the leader. New records are read from the table, unless the leader is sending them.
     /// </summary>
-    public void Look(PostgresSession session, LeadershipRow row, Candidate candidate)
+    public void Poll(PostgresSession session, LeadershipRow row, Candidate candidate)
     {
         var isFirstPoll = _leaderId == 0;
         var isAnother = row.LeaderId != _leaderId;
         if (isAnother)
         {
-            EndTerm();
+            _taken.Forget();
+            known.End();
             _leaderId = row.LeaderId;
-            known.Begin(row.Term, row.LeaderId, row.MemberId, row.Silo, isOwn: false);
+            known.Begin(row.Term, (ulong)row.LeaderId, row.MemberId, row.Silo, isOwn: false);
         }
 
         if (row.IsReleased || row.Term == 0)
@@ -102,18 +103,10 @@ internal sealed class Following(PostgresDatabase database, Replica replica, Foll
     }
 
     /// <summary>Records that this process has become the leader.</summary>
-    public void BeginOwnTerm(PostgresLeadership leadership, ulong memberId)
+    public void BeginOwnTerm(long leaderId)
     {
-        _leaderId = leadership.LeaderId;
-        known.Begin(leadership.Term, leadership.LeaderId, memberId, "", isOwn: true);
-        known.NotifyChanged();
-    }
-
-    /// <summary>Records that no leader is known.</summary>
-    public void EndTerm()
-    {
+        _leaderId = leaderId;
         _taken.Forget();
-        known.End();
     }
 
     private bool IsTaking => _taken.IsWithin(3 * heartbeat);

@@ -1,4 +1,5 @@
 using Granary.Mvcc;
+using Granary.Replication.Engines;
 using Granary.Replication.Roles;
 
 namespace Granary.Replication.Postgres;
@@ -38,7 +39,7 @@ public sealed record LeadershipRow(
             row.GetBoolean(7),
             (ulong)row.GetInt64(8),
             PublishedIndex: row.GetInt64(9),
-            LastIndex: row.GetInt64(10))).SingleOrDefault() ?? throw new PostgresUnusableException("the leadership table is empty: it was modified outside Granary");
+            LastIndex: row.GetInt64(10))).SingleOrDefault() ?? throw new EngineFailedException("the leadership table is empty: it was modified outside Granary");
 
     /// <summary>The SQL expression for the index of the log's last record.</summary>
     internal static string LastIndexOf(PostgresDatabase database) => $"(SELECT coalesce(max(index), 0) FROM {database.Log})";

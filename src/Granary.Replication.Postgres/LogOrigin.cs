@@ -28,19 +28,19 @@ internal static partial class LogOrigin
     /// <param name="database">The database that holds the log.</param>
     /// <param name="id">The replica's origin ID; 0 for an empty replica.</param>
     /// <exception cref="ReplicaTooOldException">The replica is empty, but the log does not start from an empty store.</exception>
-    /// <exception cref="PostgresUnusableException">The replica is not empty, and is not the log's origin.</exception>
+    /// <exception cref="EngineFailedException">The replica is not empty, and is not the log's origin.</exception>
     public static void Check(PostgresSession session, PostgresDatabase database, ulong id)
     {
         if (Find(session, database) is var origin && origin != id)
         {
             throw id == 0
                 ? new ReplicaTooOldException($"The log in {database.Place} starts from restored or imported data, which this replica does not contain.")
-                : new PostgresUnusableException($"the log in {database.Place} does not start from this replica's initial data: the database has lost that data, or is a different database");
+                : new EngineFailedException($"the log in {database.Place} does not start from this replica's initial data: the database has lost that data, or is a different database");
         }
     }
 
     /// <summary>Makes a store the log's origin, unless it already is.</summary>
-    /// <exception cref="PostgresUnusableException">The log has already started from another state.</exception>
+    /// <exception cref="EngineFailedException">The log has already started from another state.</exception>
     /// <exception cref="OperationCanceledException">The token was canceled.</exception>
     public static void Begin(PostgresSession session, PostgresDatabase database, IStore store, ReplicaState state, ILogger logger, CancellationToken cancellationToken)
     {
@@ -77,7 +77,7 @@ internal static partial class LogOrigin
         {
             if (hasBegun)
             {
-                throw new PostgresUnusableException(
+                throw new EngineFailedException(
                     $"this data directory contains restored or imported data, but the log in {database.Place} was started without it: use a new --postgres-schema " +
                     "and start this member before the others. To use the data in the database instead, start with an empty data directory");
             }

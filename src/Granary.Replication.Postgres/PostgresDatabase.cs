@@ -1,4 +1,5 @@
 using System.Text;
+using Granary.Replication.Engines;
 using Granary.Replication.Postgres.ConnectionStrings;
 using Microsoft.Extensions.Logging;
 using Npgsql;
@@ -19,12 +20,12 @@ public sealed class PostgresDatabase : IDisposable
     private readonly NpgsqlDataSource _source;
     private readonly DurabilityChecks _waived;
 
-    /// <exception cref="PostgresUnusableException">The connection string or the schema name is invalid.</exception>
+    /// <exception cref="EngineFailedException">The connection string or the schema name is invalid.</exception>
     public PostgresDatabase(PostgresOptions options)
     {
         if (Encoding.UTF8.GetByteCount(options.Schema) is 0 or > MaxSchemaBytes || options.Schema.Any(char.IsControl) || PostgresConnectionString.MayContainPassword(options.Schema))
         {
-            throw new PostgresUnusableException($"--postgres-schema must be a name of 1 to {MaxSchemaBytes} bytes without control characters");
+            throw new EngineFailedException($"--postgres-schema must be a name of 1 to {MaxSchemaBytes} bytes without control characters");
         }
 
         _waived = options.WaivedChecks;
@@ -41,7 +42,7 @@ public sealed class PostgresDatabase : IDisposable
         catch (Exception exception) when (exception is ArgumentException or NotSupportedException or InvalidOperationException or FormatException)
         {
             // Npgsql's message may quote the string.
-            throw new PostgresUnusableException("the connection string cannot be used: Npgsql rejects this combination of settings");
+            throw new EngineFailedException("the connection string cannot be used: Npgsql rejects this combination of settings");
         }
     }
 
@@ -95,19 +96,38 @@ public sealed class PostgresDatabase : IDisposable
 
     /// <summary>Runs work in a new session on the thread pool.</summary>
     /// <exception cref="NpgsqlException">A statement failed.</exception>
-    /// <exception cref="PostgresUnusableException">The database cannot be used.</exception>
+    /// <exception cref="EngineFailedException">The database cannot be used.</exception>
     public Task<T> Run<T>(Func<PostgresSession, T> work) => Task.Run(() =>
     {
         using var session = Connect();
         return work(session);
     });
 
+    /// <summary>Like <see cref="Run"/>, with the exceptions of an engine.</summary>
+    /// <exception cref="EngineUnavailableException">The failure is transient.</exception>
+    /// <exception cref="EngineFailedException">The failure is permanent.</exception>
+    public async Task<T> Attempt<T>(Func<PostgresSession, T> work)
+    {
+        try
+        {
+            return await Run(work).ConfigureAwait(false);
+        }
+        catch (Exception exception) when (PostgresErrors.IsTransient(exception))
+        {
+            throw new EngineUnavailableException(PostgresErrors.Describe(exception), exception);
+        }
+        catch (NpgsqlException exception)
+        {
+            throw new EngineFailedException(Refusal(exception), exception);
+        }
+    }
+
     /// <summary>Runs work in a new session, and retries it after each transient failure.</summary>
-    /// <exception cref="PostgresUnusableException">The failure is permanent.</exception>
+    /// <exception cref="EngineFailedException">The failure is permanent.</exception>
     /// <exception cref="OperationCanceledException">The token was canceled.</exception>
     public T WhenReachable<T>(Func<PostgresSession, T> work, ILogger logger, CancellationToken cancellationToken)
     {
-        var retries = new RetryLog(this, logger);
+        var retries = new RetryLog(Place, logger);
         while (true)
         {
             cancellationToken.ThrowIfCancellationRequested();
@@ -118,12 +138,12 @@ public sealed class PostgresDatabase : IDisposable
             }
             catch (Exception exception) when (PostgresErrors.IsTransient(exception))
             {
-                retries.Failed(exception);
+                retries.Failed(PostgresErrors.Describe(exception));
                 cancellationToken.WaitHandle.WaitOne(RetryInterval);
             }
             catch (NpgsqlException exception)
             {
-                throw new PostgresUnusableException(Refusal(exception), exception);
+                throw new EngineFailedException(Refusal(exception), exception);
             }
         }
     }

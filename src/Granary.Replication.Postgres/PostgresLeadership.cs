@@ -1,4 +1,5 @@
 using Granary.Mvcc.Errors;
+using Granary.Replication.Engines;
 using Granary.Replication.Roles;
 using Microsoft.Extensions.Logging;
 using Npgsql;
@@ -19,7 +20,7 @@ public sealed partial class PostgresLeadership : IDisposable
 
     private readonly LastTime _acknowledged = new();
     private readonly PostgresDatabase _database;
-    private readonly PostgresOptions _options;
+    private readonly ClusterTimes _times;
     private readonly TimeProvider _clock;
     private readonly ILogger _logger;
     private readonly CancellationTokenSource _lost = new();
@@ -33,16 +34,16 @@ public sealed partial class PostgresLeadership : IDisposable
     private volatile bool _isDeposed;
     private bool _isDisposed;
 
-    private PostgresLeadership(PostgresDatabase database, PostgresOptions options, TimeProvider clock, ILogger logger, LeadershipRow row, long sentAt)
+    private PostgresLeadership(PostgresDatabase database, ClusterTimes times, TimeProvider clock, ILogger logger, LeadershipRow row, long sentAt)
     {
         _database = database;
-        _options = options;
+        _times = times;
         _clock = clock;
         _logger = logger;
         Term = row.Term;
         LeaderId = row.LeaderId;
         LastIndex = row.LastIndex;
-        _lease = new LeaderLease(options.LeaseTime, options.RequestTimeout, clock, _lost.Token);
+        _lease = new LeaderLease(times.LeaseTime, times.RequestTimeout, clock, _lost.Token);
         _lease.Extend(sentAt);
         _acknowledged.Note();
         Log.Leads(logger, database.Place, Term, LastIndex);
@@ -75,28 +76,28 @@ public sealed partial class PostgresLeadership : IDisposable
     public bool HasLease => _lease.Holds;
 
     /// <summary>Whether the database has acknowledged a recent heartbeat.</summary>
-    internal bool IsDatabaseResponsive => _acknowledged.IsWithin(ResponsiveWithin + _options.HeartbeatInterval);
+    internal bool IsDatabaseResponsive => _acknowledged.IsWithin(ResponsiveWithin + _times.HeartbeatInterval);
 
     /// <summary>Follows the log until leadership is vacant, then starts a new term.</summary>
     /// <param name="database">The database that holds the log.</param>
-    /// <param name="options">The engine's settings.</param>
+    /// <param name="times">The timing of elections.</param>
     /// <param name="candidate">This process's identity.</param>
     /// <param name="clock">A clock that keeps running while the machine is suspended.</param>
     /// <param name="follow">Called after each poll with the session and the leadership row, to read the new records.</param>
     /// <param name="logger">Logs changes of leader.</param>
     /// <param name="cancellationToken">A token that cancels the campaign.</param>
-    /// <exception cref="PostgresUnusableException">The database cannot be used.</exception>
+    /// <exception cref="EngineFailedException">The database cannot be used.</exception>
     public static PostgresLeadership Acquire(
         PostgresDatabase database,
-        PostgresOptions options,
+        ClusterTimes times,
         Candidate candidate,
         TimeProvider clock,
         Action<PostgresSession, LeadershipRow> follow,
         ILogger logger,
         CancellationToken cancellationToken)
     {
-        var (row, sentAt) = new Campaign(database, options, candidate, clock, follow, logger).Win(cancellationToken);
-        return new PostgresLeadership(database, options, clock, logger, row, sentAt);
+        var (row, sentAt) = new Campaign(database, times, candidate, clock, follow, logger).Win(cancellationToken);
+        return new PostgresLeadership(database, times, clock, logger, row, sentAt);
     }
 
     /// <summary>Returns once this process is confirmed to have been the leader at some point after the call started.</summary>
@@ -159,7 +160,7 @@ public sealed partial class PostgresLeadership : IDisposable
                     $"UPDATE {_database.Leadership} SET is_released = true, successor = $3, shown_index = greatest(shown_index, $4), beats = beats + 1 WHERE term = $1 AND leader_id = $2",
                     [Term, LeaderId, (long)Successor, Interlocked.Read(ref _publishedIndex)]).Execute();
             }
-            catch (Exception exception) when (PostgresErrors.IsTransient(exception) || exception is NpgsqlException or PostgresUnusableException)
+            catch (Exception exception) when (PostgresErrors.IsTransient(exception) || exception is NpgsqlException or EngineFailedException)
             {
                 // The followers wait for the lease time instead.
             }
@@ -180,7 +181,7 @@ public sealed partial class PostgresLeadership : IDisposable
     private void Beat()
     {
         PostgresSession? session = null;
-        var retries = new RetryLog(_database, _logger);
+        var retries = new RetryLog(_database.Place, _logger);
         var isCutOff = false;
         while (!_stopping.IsSet && _lostReason is null)
         {
@@ -207,7 +208,7 @@ public sealed partial class PostgresLeadership : IDisposable
             {
                 session?.Dispose();
                 (session, isCutOff) = (null, true);
-                retries.Failed(exception);
+                retries.Failed(PostgresErrors.Describe(exception));
             }
             catch (Exception exception)
             {
@@ -215,7 +216,7 @@ public sealed partial class PostgresLeadership : IDisposable
                 break;
             }
 
-            WaitHandle.WaitAny([_stopping.WaitHandle, _isBeatDue.WaitHandle], _options.HeartbeatInterval);
+            WaitHandle.WaitAny([_stopping.WaitHandle, _isBeatDue.WaitHandle], _times.HeartbeatInterval);
         }
 
         session?.Dispose();

@@ -17,12 +17,12 @@ public static class PostgresLogReader
     /// <param name="through">The last one to be read.</param>
     /// <param name="replay">Receives the records.</param>
     /// <exception cref="ReplicaTooOldException">The next record is no longer retained.</exception>
-    /// <exception cref="PostgresUnusableException">Records are missing, or the caller's last record differs from the log's.</exception>
+    /// <exception cref="EngineFailedException">Records are missing, or the caller's last record differs from the log's.</exception>
     public static void Replay(PostgresSession session, PostgresDatabase database, long after, ulong leaderId, long through, ReplayRecord replay)
     {
         if (through < after)
         {
-            throw new PostgresUnusableException(
+            throw new EngineFailedException(
                 $"the log in {database.Place} ends with record {through}, but this data directory is at record {after}: the database has lost records, " +
                 "or is a different database. To use the data in the database, start with an empty data directory");
         }
@@ -41,7 +41,7 @@ public static class PostgresLogReader
             var index = reader.GetInt64(0);
             if (index == after)
             {
-                isKnown = reader.GetInt64(1) == (long)leaderId ? true : throw new PostgresUnusableException(
+                isKnown = reader.GetInt64(1) == (long)leaderId ? true : throw new EngineFailedException(
                     $"record {after} of the log in {database.Place} differs from the one in this data directory: the database has lost records and diverged, or is a different " +
                     "database. To use the data in the database, start with an empty data directory");
                 continue;
@@ -63,6 +63,6 @@ public static class PostgresLogReader
 
         throw PostgresSnapshots.Newest(session, database) is { } snapshot && snapshot.Index >= next - 1
             ? new ReplicaTooOldException(next - 1, snapshot.Index)
-            : new PostgresUnusableException($"the log in {database.Place} has no record {(isKnown ? next : after)}: the table was modified outside Granary");
+            : new EngineFailedException($"the log in {database.Place} has no record {(isKnown ? next : after)}: the table was modified outside Granary");
     }
 }

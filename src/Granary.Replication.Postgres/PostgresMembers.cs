@@ -1,36 +1,20 @@
 using Granary.Mvcc;
 using Granary.Mvcc.Errors;
+using Granary.Replication.Engines;
 using Granary.Replication.Roles;
 using Npgsql;
 
 namespace Granary.Replication.Postgres;
 
-/// <summary>A member of the cluster: a process that runs or ran under a name, or that has not started yet.</summary>
-/// <param name="Id">The member ID, valid for as long as it is a member.</param>
-/// <param name="Name">The member's name. A process that starts under it becomes this member. Empty before the first start.</param>
-/// <param name="PeerUrls">The URLs at which other members reach it.</param>
-/// <param name="ClientUrls">The URLs at which clients reach it; empty before the first start.</param>
-/// <param name="Silo">The address of its silo when it was last started, in Orleans' notation.</param>
-/// <param name="Process">A human-readable description of the process that was last started under the name.</param>
-/// <param name="IsLearner">Whether it is a learner, which follows but never becomes the leader.</param>
-public sealed record PostgresMember(
-    ulong Id, string Name, IReadOnlyList<string> PeerUrls, IReadOnlyList<string> ClientUrls, string Silo, string Process, bool IsLearner);
-
-/// <summary>The table of members.</summary>
-public static class PostgresMembers
+/// <summary>The statements on the table of members. <see cref="IMemberRegistry"/> describes what each does.</summary>
+internal static class PostgresMembers
 {
     private const string Columns = "id, name, peer_urls, client_urls, silo, process, is_learner";
 
-    /// <summary>Returns all members, ordered by ID.</summary>
-    public static IReadOnlyList<PostgresMember> Read(PostgresSession session, PostgresDatabase database) =>
+    public static IReadOnlyList<RegisteredMember> Read(PostgresSession session, PostgresDatabase database) =>
         session.Sql($"SELECT {Columns} FROM {database.Members} ORDER BY id").Rows(Member);
 
-    /// <summary>
-    /// Makes a starting process the member with its name, which ends any other process of that name. Under a new name, the process becomes the member
-    /// that was added with one of its peer URLs, or else a new member.
-    /// </summary>
-    /// <returns>The member, with its existing ID or a new one.</returns>
-    public static PostgresMember Join(PostgresSession session, PostgresDatabase database, PostgresMember member)
+    public static RegisteredMember Join(PostgresSession session, PostgresDatabase database, RegisteredMember member)
     {
         var join = session.Sql(
             $"""
@@ -48,13 +32,7 @@ public static class PostgresMembers
         return session.Durably(join.TimeoutSeconds, () => join.Rows(Member)).Single();
     }
 
-    /// <summary>Adds a member that has not started yet.</summary>
-    /// <param name="session">The session.</param>
-    /// <param name="database">The database.</param>
-    /// <param name="urls">The member's peer URLs.</param>
-    /// <param name="maxLearners">The limit on learners if the member is one; otherwise null.</param>
-    /// <exception cref="EtcdException">Another member has one of the URLs, or the limit on learners is reached.</exception>
-    public static PostgresMember Add(PostgresSession session, PostgresDatabase database, IReadOnlyList<string> urls, int? maxLearners) =>
+    public static RegisteredMember Add(PostgresSession session, PostgresDatabase database, IReadOnlyList<string> urls, int? maxLearners) =>
         Change(session, database, members =>
         {
             EtcdException.ThrowIf(AreTaken(members, 0, urls) ? EtcdError.PeerUrlExists : null);
@@ -64,9 +42,7 @@ public static class PostgresMembers
                 [(long)RandomId.New(), urls.ToArray(), maxLearners is not null]);
         });
 
-    /// <summary>Sets a member's peer URLs.</summary>
-    /// <exception cref="EtcdException">There is no such member, or another member has one of the URLs.</exception>
-    public static PostgresMember SetPeerUrls(PostgresSession session, PostgresDatabase database, ulong id, IReadOnlyList<string> urls) =>
+    public static RegisteredMember SetPeerUrls(PostgresSession session, PostgresDatabase database, ulong id, IReadOnlyList<string> urls) =>
         Change(session, database, members =>
         {
             Find(members, id);
@@ -74,18 +50,14 @@ public static class PostgresMembers
             return session.Sql($"UPDATE {database.Members} SET peer_urls = $2 WHERE id = $1 RETURNING {Columns}", [(long)id, urls.ToArray()]);
         });
 
-    /// <summary>Allows a learner to become the leader.</summary>
-    /// <exception cref="EtcdException">There is no such learner.</exception>
-    public static PostgresMember Promote(PostgresSession session, PostgresDatabase database, ulong id) =>
+    public static RegisteredMember Promote(PostgresSession session, PostgresDatabase database, ulong id) =>
         Change(session, database, members =>
         {
             EtcdException.ThrowIf(Find(members, id).IsLearner ? null : EtcdError.MemberNotLearner);
             return session.Sql($"UPDATE {database.Members} SET is_learner = false WHERE id = $1 RETURNING {Columns}", (long)id);
         });
 
-    /// <summary>Removes a member, which cannot append afterwards.</summary>
-    /// <exception cref="EtcdException">There is no such member, or no started member that can become the leader would remain.</exception>
-    public static PostgresMember Remove(PostgresSession session, PostgresDatabase database, ulong id) =>
+    public static RegisteredMember Remove(PostgresSession session, PostgresDatabase database, ulong id) =>
         Change(session, database, members =>
         {
             Find(members, id);
@@ -93,27 +65,25 @@ public static class PostgresMembers
             return session.Sql($"DELETE FROM {database.Members} WHERE id = $1 RETURNING {Columns}", (long)id);
         });
 
-    /// <summary>Publishes the hexadecimal SHA-256 hash of a member's self-signed certificate.</summary>
     public static int RegisterCertificate(PostgresSession session, PostgresDatabase database, string name, string sha256) =>
         session.Sql($"INSERT INTO {database.MemberCertificates} (name, sha256) VALUES ($1, $2) ON CONFLICT (name) DO UPDATE SET sha256 = $2", name, sha256).Execute();
 
-    /// <summary>Returns the hashes of the members' self-signed certificates.</summary>
     public static IReadOnlySet<string> Certificates(PostgresSession session, PostgresDatabase database) =>
         session.Sql($"SELECT sha256 FROM {database.MemberCertificates}").Rows(static row => row.GetString(0)).ToHashSet();
 
     /// <summary>Returns the member that this process is.</summary>
-    /// <exception cref="PostgresUnusableException">It was removed or replaced.</exception>
-    internal static PostgresMember Self(PostgresSession session, PostgresDatabase database, Candidate candidate)
+    /// <exception cref="EngineFailedException">It was removed or replaced.</exception>
+    internal static RegisteredMember Self(PostgresSession session, PostgresDatabase database, Candidate candidate)
     {
         var self = session.Sql($"SELECT {Columns} FROM {database.Members} WHERE id = $1", (long)candidate.MemberId).Rows(Member).SingleOrDefault()
-            ?? throw new PostgresUnusableException("this member has been removed from the cluster");
+            ?? throw new EngineFailedException("this member has been removed from the cluster");
         return self.Silo == candidate.Silo
             ? self
-            : throw new PostgresUnusableException($"another process was started with the same name: {self.Process}. Each member needs a unique --name");
+            : throw new EngineFailedException($"another process was started with the same name: {self.Process}. Each member needs a unique --name");
     }
 
     /// <summary>Changes one row based on the current members, with the table locked against other changes.</summary>
-    private static PostgresMember Change(PostgresSession session, PostgresDatabase database, Func<IReadOnlyList<PostgresMember>, PostgresStatement> evaluate)
+    private static RegisteredMember Change(PostgresSession session, PostgresDatabase database, Func<IReadOnlyList<RegisteredMember>, PostgresStatement> evaluate)
     {
         using var transaction = session.BeginTransaction();
         session.Sql($"LOCK TABLE {database.Members} IN SHARE ROW EXCLUSIVE MODE").Execute();
@@ -125,12 +95,12 @@ public static class PostgresMembers
         });
     }
 
-    private static PostgresMember Find(IReadOnlyList<PostgresMember> members, ulong id) =>
+    private static RegisteredMember Find(IReadOnlyList<RegisteredMember> members, ulong id) =>
         members.FirstOrDefault(member => member.Id == id) ?? throw new EtcdException(EtcdError.MemberNotFound);
 
-    private static bool AreTaken(IReadOnlyList<PostgresMember> members, ulong id, IReadOnlyList<string> urls) =>
+    private static bool AreTaken(IReadOnlyList<RegisteredMember> members, ulong id, IReadOnlyList<string> urls) =>
         members.Where(member => member.Id != id).SelectMany(static member => member.PeerUrls).Intersect(urls).Any();
 
-    private static PostgresMember Member(NpgsqlDataReader row) => new(
+    private static RegisteredMember Member(NpgsqlDataReader row) => new(
         (ulong)row.GetInt64(0), row.GetString(1), row.GetFieldValue<string[]>(2), row.GetFieldValue<string[]>(3), row.GetString(4), row.GetString(5), row.GetBoolean(6));
 }

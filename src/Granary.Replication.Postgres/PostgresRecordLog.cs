@@ -40,7 +40,7 @@ public sealed class PostgresRecordLog : IRecordLog
     /// <param name="logger">Logs retries.</param>
     public PostgresRecordLog(PostgresDatabase database, PostgresLeadership leadership, Func<long> segmentBytes, ILogger logger)
     {
-        _retries = new RetryLog(database, logger);
+        _retries = new RetryLog(database.Place, logger);
         _append = new AppendStatement(database, segmentBytes);
         _database = database;
         _leadership = leadership;
@@ -105,7 +105,7 @@ public sealed class PostgresRecordLog : IRecordLog
             catch (Exception exception) when (PostgresErrors.IsTransient(exception))
             {
                 // The outcome is unknown, and a backend whose connection was lost may still append the group.
-                _retries.Failed(exception);
+                _retries.Failed(PostgresErrors.Describe(exception));
                 Disconnect();
                 isUnknown = true;
 

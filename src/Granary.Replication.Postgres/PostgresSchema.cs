@@ -1,4 +1,5 @@
 using System.Globalization;
+using Granary.Replication.Engines;
 using Npgsql;
 
 namespace Granary.Replication.Postgres;
@@ -123,7 +124,7 @@ internal static class PostgresSchema
     ];
 
     /// <summary>Creates or upgrades the tables in one transaction.</summary>
-    /// <exception cref="PostgresUnusableException">The tables belong to a newer release, or the user lacks a privilege.</exception>
+    /// <exception cref="EngineFailedException">The tables belong to a newer release, or the user lacks a privilege.</exception>
     public static void Ensure(PostgresSession session, PostgresDatabase database)
     {
         try
@@ -133,7 +134,7 @@ internal static class PostgresSchema
             var version = ReadOrCreateVersion(session, database);
             if (version > Steps.Length)
             {
-                throw new PostgresUnusableException(
+                throw new EngineFailedException(
                     $"the tables in schema {database.SchemaName} have version {version}, but this release supports up to {Steps.Length}: run the release that wrote them, or a newer one");
             }
 
@@ -146,7 +147,7 @@ internal static class PostgresSchema
         }
         catch (PostgresException exception) when (exception.SqlState == PostgresErrorCodes.InsufficientPrivilege)
         {
-            throw new PostgresUnusableException(
+            throw new EngineFailedException(
                 $"{database.Refusal(exception)}. The user needs CREATE on the database, or USAGE and CREATE on an existing schema, and must own the tables in it", exception);
         }
     }

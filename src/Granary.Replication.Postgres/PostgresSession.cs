@@ -1,4 +1,5 @@
 using System.Data;
+using Granary.Replication.Engines;
 using Granary.Replication.Roles;
 using Npgsql;
 
@@ -55,7 +56,7 @@ public sealed class PostgresSession : IDisposable
     }
 
     /// <exception cref="NpgsqlException">The primary is unreachable.</exception>
-    /// <exception cref="PostgresUnusableException">The database may lose acknowledged writes.</exception>
+    /// <exception cref="EngineFailedException">The database may lose acknowledged writes.</exception>
     internal static PostgresSession Open(NpgsqlDataSource source, DurabilityChecks waived)
     {
         var session = new PostgresSession(source);
@@ -141,7 +142,7 @@ public sealed class PostgresSession : IDisposable
     {
         if (!isSafe)
         {
-            throw new PostgresUnusableException(
+            throw new EngineFailedException(
                 $"PostgreSQL has {setting} = off, so it may lose acknowledged writes: turn it on, or use --postgres-allow-loss={setting} if the storage is durable without it");
         }
     }

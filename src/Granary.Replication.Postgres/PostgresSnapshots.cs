@@ -1,3 +1,5 @@
+using Granary.Replication.Engines;
+
 namespace Granary.Replication.Postgres;
 
 /// <summary>Reads base snapshots. A new or far-lagging replica is seeded from the newest one, so older records can be removed.</summary>
@@ -19,7 +21,7 @@ internal static class PostgresSnapshots
     }
 
     /// <summary>Returns the chunks of a snapshot in order.</summary>
-    /// <exception cref="PostgresUnusableException">Chunks are missing.</exception>
+    /// <exception cref="EngineFailedException">Chunks are missing.</exception>
     public static IEnumerable<byte[]> Chunks(PostgresSession session, PostgresDatabase database, Snapshot snapshot)
     {
         var select = session.Sql($"SELECT bytes FROM ONLY {database.SnapshotChunks[snapshot.Segment]} WHERE snapshot = $1 ORDER BY place", snapshot.Index);
@@ -32,7 +34,7 @@ internal static class PostgresSnapshots
 
         if (found != snapshot.Chunks)
         {
-            throw new PostgresUnusableException(
+            throw new EngineFailedException(
                 $"the base snapshot at record {snapshot.Index} in {database.Place} has {found} of {snapshot.Chunks} chunks: it was replaced while being read, or modified outside Granary");
         }
     }

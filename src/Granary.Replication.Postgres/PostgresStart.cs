@@ -12,7 +12,7 @@ public static partial class PostgresStart
     private static readonly TimeSpan ProgressInterval = TimeSpan.FromSeconds(5);
 
     /// <summary>Waits until the database is reachable, and creates any missing tables.</summary>
-    /// <exception cref="PostgresUnusableException">The database cannot be used.</exception>
+    /// <exception cref="EngineFailedException">The database cannot be used.</exception>
     /// <exception cref="OperationCanceledException">The token was canceled.</exception>
     public static PostgresDatabase Open(PostgresOptions options, ILogger logger, CancellationToken cancellationToken)
     {
@@ -35,10 +35,6 @@ public static partial class PostgresStart
         }
     }
 
-    /// <summary>The random name of this log's cluster, which keeps the silos of another cluster from being mistaken for its own.</summary>
-    public static string ClusterName(PostgresDatabase database, ILogger logger, CancellationToken cancellationToken) => database.WhenReachable(
-        session => session.Sql($"SELECT cluster FROM {database.SiloTable}").Scalar<string>(), logger, cancellationToken);
-
     /// <summary>
     /// Seeds a new store, or one that must start from scratch, from the newest base snapshot. A restored or imported store instead becomes the origin of a new
     /// log.
@@ -48,7 +44,7 @@ public static partial class PostgresStart
     /// <param name="fromScratch">Whether <see cref="CatchUp"/> has reported that the log does not continue from the store's last record.</param>
     /// <param name="logger">Logs the progress.</param>
     /// <param name="cancellationToken">A token that cancels the operation.</param>
-    /// <exception cref="PostgresUnusableException">The snapshot cannot be used, or the store does not belong to this log.</exception>
+    /// <exception cref="EngineFailedException">The snapshot cannot be used, or the store does not belong to this log.</exception>
     public static void Seed(PostgresDatabase database, IStore store, bool fromScratch, ILogger logger, CancellationToken cancellationToken) => database.WhenReachable(
         session =>
         {
@@ -69,7 +65,7 @@ public static partial class PostgresStart
 
     /// <summary>Applies all records that may be published now.</summary>
     /// <exception cref="ReplicaTooOldException">The replica must be seeded again.</exception>
-    /// <exception cref="PostgresUnusableException">The replica does not belong to this log.</exception>
+    /// <exception cref="EngineFailedException">The replica does not belong to this log.</exception>
     public static void CatchUp(PostgresDatabase database, Follower follower, ILogger logger, CancellationToken cancellationToken) => database.WhenReachable(
         session =>
         {

@@ -1,4 +1,5 @@
 using System.Data;
+using Granary.Replication.Engines;
 using Npgsql;
 using NpgsqlTypes;
 
@@ -27,9 +28,9 @@ public readonly record struct PostgresStatement(PostgresSession Session, string 
     public int ExecuteDurably() => Session.Durably(TimeoutSeconds, Execute);
 
     /// <summary>Returns the first column of the only row.</summary>
-    /// <exception cref="PostgresUnusableException">There is no row.</exception>
+    /// <exception cref="EngineFailedException">There is no row.</exception>
     public T Scalar<T>() =>
-        Rows(static row => row.GetFieldValue<T>(0)) is [var value] ? value : throw new PostgresUnusableException("a row of Granary's tables is missing: restore the schema from a backup");
+        Rows(static row => row.GetFieldValue<T>(0)) is [var value] ? value : throw new EngineFailedException("a row of Granary's tables is missing: restore the schema from a backup");
 
     public List<T> Rows<T>(Func<NpgsqlDataReader, T> read) => [.. Enumerate(read, CommandBehavior.Default)];
 

@@ -1,4 +1,5 @@
 using System.Text;
+using Granary.Replication.Engines;
 using Granary.Replication.Postgres;
 using Granary.Replication.Postgres.ConnectionStrings;
 using Npgsql;
@@ -47,7 +48,7 @@ public sealed class ConnectionStringTests
             using var database = new PostgresDatabase(new PostgresOptions { ConnectionString = normalized });
             return $"{database.Place} {new NpgsqlConnectionStringBuilder(normalized) { Password = null }}";
         }
-        catch (Exception exception) when (exception is FormatException or PostgresUnusableException)
+        catch (Exception exception) when (exception is FormatException or EngineFailedException)
         {
             return exception.ToString();
         }

@@ -62,13 +62,13 @@ public sealed class FoundTests(FuzzedServer server) : IClassFixture<FuzzedServer
     public async Task A_call_that_was_left_before_it_began_is_not_begun()
     {
         var begun = false;
-        var front = new HttpFront(
-            _ =>
-            {
-                begun = true;
-                return Task.CompletedTask;
-            },
-            static _ => Task.CompletedTask, null!, new GatewayRoutes(EtcdServices.All), new ServerOptions(), NullLoggerFactory.Instance);
+        Task Serve(HttpContext context)
+        {
+            begun = true;
+            return Task.CompletedTask;
+        }
+
+        var front = new HttpFront(new HttpHandlers(Serve, Serve, Gateway: null, Console: null), null!, new ServerOptions(), static () => false, NullLogger.Instance);
         foreach (var isLeft in (bool[])[true, false])
         {
             var context = new DefaultHttpContext { RequestAborted = new CancellationToken(isLeft) };

@@ -263,11 +263,10 @@ public sealed class HttpTests
         await using var server = await InProcessServer.Start(Stop);
         using var log = new ListLog();
         var front = new HttpFront(
-            static _ => throw new InvalidOperationException("a fault of ours"),
-            static _ => Task.CompletedTask,
+            new HttpHandlers(static _ => Task.CompletedTask, static _ => Task.CompletedTask, static _ => throw new InvalidOperationException("a fault of ours"), Console: null),
             server.Services.GetRequiredService<HealthEndpoints>(),
-            new GatewayRoutes(EtcdServices.All),
             new ServerOptions(),
+            static () => false,
             log);
         var context = new DefaultHttpContext { RequestServices = server.Services, TraceIdentifier = "the-trace" };
         context.Request.Method = "POST";

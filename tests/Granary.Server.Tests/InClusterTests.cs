@@ -31,28 +31,20 @@ public sealed class InClusterTests
     }
 
     [Fact]
-    public async Task Its_calls_are_in_the_charts_and_no_rpcs()
+    public async Task Its_calls_are_in_the_charts_and_the_rpc_metrics()
     {
         await using var host = await Start(out _);
         var client = host.Services.GetRequiredService<IGranaryClient>();
         var puts = host.Services.GetRequiredService<RpcMetrics>().Find("/etcdserverpb.KV/Put")!;
-        var (calls, durations) = (puts.Calls, Durations());
+        var (calls, durations) = (puts.Started, Durations());
         for (var i = 0; i < 5; i++)
         {
             await client.PutAsync("k", "v", cancellationToken: Stop);
         }
 
-        Assert.Equal((5, 5, 0), (puts.Calls - calls, Durations() - durations, puts.Started));
+        Assert.Equal((5, 5), (puts.Started - calls, Durations() - durations));
 
         long Durations() => Enumerable.Range(0, DurationCounts.Classes).Sum(puts.Measure().Of);
-    }
-
-    [Fact]
-    public async Task Every_method_of_the_client_is_there()
-    {
-        await using var host = await Start(out _);
-        var wanted = typeof(UnaryMethods).GetFields().Select(static field => (string)field.FieldType.GetProperty("Name")!.GetValue(field.GetValue(null))!).Distinct();
-        Assert.Equal(wanted.Order(StringComparer.Ordinal), host.Services.GetRequiredService<InClusterMethods>().Names.Order(StringComparer.Ordinal));
     }
 
     [Fact]
@@ -166,7 +158,7 @@ public sealed class InClusterTests
         await Assert.ThrowsAnyAsync<OperationCanceledException>(() => client.GetAsync("key", new CancellationToken(canceled: true)));
 
         // Until the server stops it has not ended, whatever comes first.
-        var direct = new InClusterCalls(host.Services.GetRequiredService<InClusterMethods>(), new InClusterClientOptions(), TimeProvider.System);
+        var direct = new InClusterCalls(host.Services.GetRequiredService<InClusterAdapter>(), new InClusterClientOptions(), TimeProvider.System);
         var begun = new TaskCompletionSource();
         var watching = Task.Run(
             async () =>
@@ -230,7 +222,7 @@ public sealed class InClusterTests
     }
 
     private static GranaryClient As(GranaryHost host, string user) => new(
-        new InClusterCalls(host.Services.GetRequiredService<InClusterMethods>(), new InClusterClientOptions { UserName = user }, TimeProvider.System), TimeProvider.System);
+        new InClusterCalls(host.Services.GetRequiredService<InClusterAdapter>(), new InClusterClientOptions { UserName = user }, TimeProvider.System), TimeProvider.System);
 
     private static async Task<WatchUpdate> FirstAsync(IAsyncEnumerable<WatchUpdate> updates)
     {

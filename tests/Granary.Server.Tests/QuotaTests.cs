@@ -70,9 +70,7 @@ public sealed class QuotaTests
             await server.Kv.PutAsync(Large(i), cancellationToken: Stop);
         }
 
-        var refusal = await Record.ExceptionAsync(async () => await server.Services.GetRequiredService<Quota>().Check(2L << 30));
-        Assert.Equal(isAdmitted ? null : EtcdError.NoSpace, refusal is null ? null : Assert.IsType<EtcdException>(refusal).Error);
-        Assert.Equal(!isAdmitted, server.Replica.State.HasAlarm(AlarmType.Nospace));
+        Assert.Equal(isAdmitted, server.Services.GetRequiredService<Quota>().TryAdmit(2L << 30));
     }
 
     private static async Task Fill(InProcessServer server)

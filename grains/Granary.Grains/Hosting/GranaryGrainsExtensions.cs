@@ -1,5 +1,6 @@
 using Granary.Grains.KeyRanges;
 using Granary.Grains.Leases;
+using Granary.Grains.Maintenance;
 using Granary.Grains.Placement;
 using Granary.Grains.Replication;
 using Granary.Grains.Serialization;
@@ -24,7 +25,7 @@ namespace Granary.Grains.Hosting;
 /// <summary>Registers Granary's grains with a silo.</summary>
 public static class GranaryGrainsExtensions
 {
-    /// <summary>Adds the grains. <see cref="AddGranaryStorage"/> adds the storage that they use.</summary>
+    /// <summary>Adds the grains. <see cref="AddGranaryStorage(IServiceCollection, Replica, ICommitLog)"/> adds the storage that they use.</summary>
     public static ISiloBuilder AddGranaryGrains(this ISiloBuilder silo, KeyRangeOptions options)
     {
         var services = silo.Services;
@@ -46,6 +47,7 @@ public static class GranaryGrainsExtensions
         services.AddSingleton<ForwardedCalls>();
         services.AddSingleton<RangeWriters>();
         services.AddSingleton<KeyReads>();
+        services.AddSingleton<ReplicaMaintenance>();
         services.AddSingleton<GrainHomes>();
         services.AddPlacementDirector<LeaderPlacementStrategy, LeaderPlacementDirector>();
         services.AddPlacementDirector<SiloPlacementStrategy, SiloPlacementDirector>();
@@ -59,24 +61,24 @@ public static class GranaryGrainsExtensions
         return silo;
     }
 
-    /// <summary>Adds the replica and the log that the grains work on. The caller has opened them, and closes them.</summary>
-    public static IServiceCollection AddGranaryStorage(this IServiceCollection services, Replica replica, ICommitLog log)
+    /// <summary>Adds the replica and the log of a server that is not part of a cluster. The caller has opened them, and closes them.</summary>
+    public static IServiceCollection AddGranaryStorage(this IServiceCollection services, Replica replica, ICommitLog log) =>
+        services.AddSingleton(replica).AddSingleton(log).AddSingleton<ILeadership>(new SoleLeadership(replica, log));
+
+    /// <summary>Adds the replica, the roles and the engine of a cluster member. The caller has opened them, and closes them.</summary>
+    public static IServiceCollection AddGranaryStorage(this IServiceCollection services, Replica replica, RoleLoop roles, IClusterEngine engine)
     {
-        services.AddSingleton(replica).AddSingleton(log);
-        if (log is SharedLog shared)
+        services.AddSingleton(replica).AddSingleton(roles).AddSingleton(roles.Log).AddSingleton(roles.Leadership).AddSingleton(engine).AddSingleton(engine.Members);
+        engine.AddMembershipTable(services);
+        if (roles.Relay is { } relay)
         {
-            services.AddSingleton(shared).AddSingleton<ILeadership>(shared).AddSingleton<IReplication>(shared);
-            services.AddHostedService<ReplicationWorker>();
-            services.AddSingleton<OtherReplicas>();
-            services.AddSingleton<ReplicaComparison>();
-            services.AddHostedService<CorruptionCheck>();
-            services.AddHostedService<FullDiskTransfer>();
-        }
-        else
-        {
-            services.AddSingleton<ILeadership>(new SoleLeadership(replica, log));
+            services.AddSingleton(relay).AddHostedService<ReplicationWorker>();
         }
 
+        services.AddSingleton<OtherReplicas>();
+        services.AddSingleton<ReplicaComparison>();
+        services.AddHostedService<CorruptionCheck>();
+        services.AddHostedService<FullDiskTransfer>();
         return services;
     }
 

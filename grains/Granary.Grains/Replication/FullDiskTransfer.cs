@@ -10,7 +10,7 @@ namespace Granary.Grains.Replication;
 /// writes.
 /// </summary>
 internal sealed partial class FullDiskTransfer(
-    SharedLog log, OtherReplicas replicas, ISiloStatusOracle silos, TimeProvider time, ILogger<FullDiskTransfer> logger) : BackgroundService
+    RoleLoop roles, OtherReplicas replicas, ISiloStatusOracle silos, TimeProvider time, ILogger<FullDiskTransfer> logger) : BackgroundService
 {
     private static readonly TimeSpan CheckInterval = TimeSpan.FromMilliseconds(500);
     private static readonly TimeSpan ResponseTimeout = TimeSpan.FromSeconds(1);
@@ -24,7 +24,7 @@ internal sealed partial class FullDiskTransfer(
         while (!stoppingToken.IsCancellationRequested)
         {
             await Task.Delay(CheckInterval, time, stoppingToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-            since = log.Leader.IsOwn && log.Shortage is not null ? since ?? time.GetTimestamp() : null;
+            since = roles.Leadership.Leader.IsOwn && roles.Log.Shortage is not null ? since ?? time.GetTimestamp() : null;
             if (since is { } begin && time.GetElapsedTime(begin) > ShortageTimeout && !stoppingToken.IsCancellationRequested)
             {
                 since = null;
@@ -40,10 +40,10 @@ internal sealed partial class FullDiskTransfer(
             .Select(address => replicas.Ask(address.ToParsableString(), static (replica, token) => replica.Successor(token), ResponseTimeout, stoppingToken)));
         if (candidates.FirstOrDefault(static member => member != 0) is not 0 and var successor)
         {
-            Log.HandsOver(logger, successor);
+            Log.Transfers(logger, successor);
             try
             {
-                await log.TransferLeadership(successor, stoppingToken);
+                await roles.TransferLeadership(successor, stoppingToken);
             }
             catch (Exception exception) when (!stoppingToken.IsCancellationRequested)
             {
@@ -55,7 +55,7 @@ internal sealed partial class FullDiskTransfer(
     private static partial class Log
     {
         [LoggerMessage(1, LogLevel.Warning, "The disk is full; transferring leadership to member {Member:x}, which has free disk space.")]
-        public static partial void HandsOver(ILogger logger, ulong member);
+        public static partial void Transfers(ILogger logger, ulong member);
 
         [LoggerMessage(2, LogLevel.Warning, "Could not transfer leadership to member {Member:x}: {Reason}")]
         public static partial void Failed(ILogger logger, ulong member, string reason);

@@ -10,7 +10,7 @@ namespace Granary.Grains.Replication;
 
 /// <summary>Serves the leader's records and read index to its followers.</summary>
 [Reentrant, LeaderPlacement, GrainDirectory(HomeDirectory.OfTerms)]
-internal sealed class ReplicationGrain(Replica replica, ICommitLog log, IReplication replication) : Grain, IReplicationGrain
+internal sealed class ReplicationGrain(Replica replica, ICommitLog log, IRecordRelay replication) : Grain, IReplicationGrain
 {
     public async ValueTask<long> ReadIndex(CancellationToken cancellationToken)
     {

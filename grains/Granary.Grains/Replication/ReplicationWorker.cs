@@ -10,7 +10,7 @@ namespace Granary.Grains.Replication;
 /// Fetches log records from the leader in consecutive long polls, so that this follower lags by one network hop. Records come from the
 /// database instead if the leader no longer has them in memory, or is unreachable.
 /// </summary>
-internal sealed partial class ReplicationWorker(IGrainFactory grains, ILeadership leadership, IReplication replication, ILogger<ReplicationWorker> logger)
+internal sealed partial class ReplicationWorker(IGrainFactory grains, ILeadership leadership, IRecordRelay replication, ILogger<ReplicationWorker> logger)
     : BackgroundService
 {
     private static readonly TimeSpan PauseAfterFailure = TimeSpan.FromMilliseconds(50);

@@ -1,5 +1,6 @@
 using System.Text.Json;
 using Google.Protobuf;
+using Granary.Mvcc.Errors;
 using Grpc.Core;
 
 namespace Granary.Api.Audit;
@@ -9,9 +10,9 @@ namespace Granary.Api.Audit;
 /// <param name="User">The user, or null if anonymous. For a login, the user that it names.</param>
 /// <param name="Peer">Where the call came from.</param>
 /// <param name="Request">The request. Its key ranges are logged, but never its values.</param>
-/// <param name="Status">The outcome.</param>
+/// <param name="Error">The error, or null if the call succeeded.</param>
 /// <param name="Trace">The trace id, or null.</param>
-internal readonly record struct AuditEntry(string Method, string? User, string Peer, IMessage? Request, Status Status, string? Trace)
+internal readonly record struct AuditEntry(string Method, string? User, string Peer, IMessage? Request, EtcdError? Error, string? Trace)
 {
     public void WriteTo(Utf8JsonWriter json, DateTimeOffset time)
     {
@@ -24,10 +25,10 @@ internal readonly record struct AuditEntry(string Method, string? User, string P
         }
 
         json.WriteString("peer", Peer);
-        json.WriteString("result", Status.StatusCode.ToString());
-        if (Status.StatusCode != StatusCode.OK)
+        json.WriteString("result", (Error?.Code ?? StatusCode.OK).ToString());
+        if (Error is not null)
         {
-            json.WriteString("error", Status.Detail);
+            json.WriteString("error", Error.Text);
         }
 
         if (Trace is not null)

@@ -1,7 +1,6 @@
 using System.Buffers;
 using System.Text.Json;
 using Granary.Files;
-using Granary.Hosting.Configuration;
 
 namespace Granary.Api.Audit;
 
@@ -17,25 +16,18 @@ internal sealed class AuditLog : IDisposable
     private readonly TimeProvider _time;
     private readonly Lock _writing = new();
     private Stream _target;
-    private long _lookedAt;
+    private long _checkedAt;
 
     /// <param name="target">A file, to which is appended, or <c>stderr</c>.</param>
     /// <param name="time">The clock for the timestamps.</param>
-    /// <exception cref="SettingsException">It cannot be written.</exception>
+    /// <exception cref="IOException">It cannot be written.</exception>
+    /// <exception cref="UnauthorizedAccessException">Its permissions forbid writing.</exception>
     public AuditLog(string target, TimeProvider time)
     {
         _time = time;
         _path = target == "stderr" ? null : Path.GetFullPath(target);
-        try
-        {
-            _target = Open();
-        }
-        catch (Exception exception) when (exception is IOException or UnauthorizedAccessException)
-        {
-            throw new SettingsException($"--audit-log: {target} cannot be written: {SystemErrors.OfFile(exception, target)}");
-        }
-
-        _lookedAt = time.GetTimestamp();
+        _target = Open();
+        _checkedAt = time.GetTimestamp();
     }
 
     /// <summary>Writes a line, which has reached the operating system when this returns.</summary>
@@ -67,12 +59,12 @@ internal sealed class AuditLog : IDisposable
     // Log rotation moves the file away, and may replace it with an empty one.
     private void ReopenIfMoved()
     {
-        if (_path is null || !_target.CanSeek || _time.GetElapsedTime(_lookedAt) < PollInterval)
+        if (_path is null || !_target.CanSeek || _time.GetElapsedTime(_checkedAt) < PollInterval)
         {
             return;
         }
 
-        _lookedAt = _time.GetTimestamp();
+        _checkedAt = _time.GetTimestamp();
         var file = new FileInfo(_path);
         if (!file.Exists || file.Length < _target.Position)
         {

@@ -1,6 +1,3 @@
-using Granary.Hosting.GrpcTransport;
-using Grpc.Core;
-
 namespace Granary.Api.Calls;
 
 /// <summary>
@@ -13,7 +10,7 @@ internal sealed class LongRunningCalls(TimeProvider time) : IDisposable
     private static readonly TimeSpan WaitTimeout = TimeSpan.FromSeconds(2);
 
     // When a connection closes, .NET clients discard an unread response, and Kestrel loses one that it is about to write.
-    private static readonly TimeSpan ToBeRead = TimeSpan.FromMilliseconds(100);
+    private static readonly TimeSpan ReadTime = TimeSpan.FromMilliseconds(100);
 
     private readonly CancellationTokenSource _stopping = new();
     private readonly TaskCompletionSource _none = new(TaskCreationOptions.RunContinuationsAsynchronously);
@@ -25,13 +22,13 @@ internal sealed class LongRunningCalls(TimeProvider time) : IDisposable
     /// <summary>
     /// Registers a long-running call. The result is canceled when the client disconnects, the deadline passes or the server stops.
     /// </summary>
-    public CancellationTokenSource Begin(ServerCallContext context)
+    public CancellationTokenSource Begin(CallContext call)
     {
         Interlocked.Increment(ref _count);
 
         // The call counts until its response has been sent, not only until the service method returns.
-        context.HoldUntilEnd(new Ending(this));
-        return CancellationTokenSource.CreateLinkedTokenSource(context.CancellationToken, _stopping.Token);
+        call.HoldUntilEnd(new Ending(this));
+        return CancellationTokenSource.CreateLinkedTokenSource(call.CancellationToken, _stopping.Token);
     }
 
     /// <summary>
@@ -43,7 +40,7 @@ internal sealed class LongRunningCalls(TimeProvider time) : IDisposable
         if (Volatile.Read(ref _count) > 0)
         {
             await _none.Task.WaitAsync(WaitTimeout, time).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-            await Task.Delay(ToBeRead, time);
+            await Task.Delay(ReadTime, time);
         }
     }
 

@@ -36,7 +36,7 @@ internal sealed class HealthProbe(
     ];
 
     /// <summary>The kinds of the active alarms.</summary>
-    public IEnumerable<AlarmType> Alarms => alarms.Up().Select(static alarm => alarm.Alarm).Distinct();
+    public IEnumerable<AlarmType> Alarms => alarms.Active().Select(static alarm => alarm.Alarm).Distinct();
 
     /// <summary>Reads a key; returns the reason for a failure, or null.</summary>
     public async ValueTask<string?> Read(bool serializable, CancellationToken cancellationToken)

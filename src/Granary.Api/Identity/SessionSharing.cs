@@ -1,5 +1,4 @@
 using Granary.Grains.Identity;
-using Granary.Hosting.Configuration;
 using Orleans.Runtime;
 
 namespace Granary.Api.Identity;
@@ -8,22 +7,22 @@ namespace Granary.Api.Identity;
 /// Sends each simple token to the other members before its user receives it, so that it is valid on all of them. A member that is unreachable or
 /// joins later rejects the token, and the client then logs in again.
 /// </summary>
-internal sealed class SessionSharing(IGrainFactory grains, ISiloStatusOracle silos, ILocalSiloDetails silo, ServerOptions options)
+internal sealed class SessionSharing(IGrainFactory grains, ISiloStatusOracle silos, ILocalSiloDetails silo, ApiOptions options)
 {
     private static readonly TimeSpan WaitTimeout = TimeSpan.FromMilliseconds(500);
 
-    public async Task Tell(Session session)
+    public async Task Share(Session session)
     {
-        if (options.Engine != Engine.Postgres)
+        if (!options.IsCluster)
         {
             return;
         }
 
         using var timeout = new CancellationTokenSource(WaitTimeout);
-        var told = silos.GetApproximateSiloStatuses(onlyActive: true).Keys
+        var sending = silos.GetApproximateSiloStatuses(onlyActive: true).Keys
             .Where(other => !other.Equals(silo.SiloAddress))
             .Select(other => grains.GetGrain<ISessionGrain>(other.ToParsableString()).Add(session, timeout.Token).AsTask().WaitAsync(timeout.Token))
             .ToList();
-        await Task.WhenAll(told).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        await Task.WhenAll(sending).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
     }
 }

@@ -11,7 +11,6 @@ internal sealed class RpcMethodMetrics(string service, string method, string typ
 
     private readonly long[] _handled = new long[Codes];
     private long _started;
-    private long _inCluster;
     private long _received;
     private long _sent;
     private volatile DurationCounts? _durations;
@@ -27,9 +26,6 @@ internal sealed class RpcMethodMetrics(string service, string method, string typ
 
     public long Started => Interlocked.Read(ref _started);
 
-    /// <summary>The calls of clients, plus the in-process calls of grains and services, which are not RPCs.</summary>
-    public long Calls => Started + Interlocked.Read(ref _inCluster);
-
     public long MessagesReceived => isStream ? Interlocked.Read(ref _received) : Started;
 
     public long MessagesSent => isStream ? Interlocked.Read(ref _sent) : Handled(StatusCode.OK);
@@ -40,13 +36,6 @@ internal sealed class RpcMethodMetrics(string service, string method, string typ
     public DurationCounts Measure() => _durations ??= new DurationCounts();
 
     public void CountDuration(TimeSpan duration) => _durations?.Add(duration);
-
-    /// <summary>Counts a call from within this process that has ended.</summary>
-    public void CountInCluster(TimeSpan duration)
-    {
-        Interlocked.Increment(ref _inCluster);
-        CountDuration(duration);
-    }
 
     public void CountStarted() => Interlocked.Increment(ref _started);
 

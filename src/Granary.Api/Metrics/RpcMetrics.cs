@@ -7,7 +7,7 @@ using Grpc.Core;
 
 namespace Granary.Api.Metrics;
 
-/// <summary>Counts gRPC calls under the names that Go's gRPC servers have for it, and etcd's own.</summary>
+/// <summary>Counts the API's calls, from all adapters, under the metric names of Go's gRPC servers and of etcd.</summary>
 internal sealed class RpcMetrics
 {
     public const string MeterName = "Granary.Rpc";
@@ -44,15 +44,23 @@ internal sealed class RpcMetrics
 
     public RpcMethodMetrics? Find(string path) => _methods.GetValueOrDefault(path);
 
-    public void CountClient(RpcMethodMetrics method, string version)
+    /// <summary>Counts a call that has started, and returns its method's counters; null if the path is not a gRPC method.</summary>
+    public RpcMethodMetrics? CountStart(string path, string? clientVersion)
     {
-        var key = (version, method.IsStream);
+        if (Find(path) is not { } method)
+        {
+            return null;
+        }
+
+        method.CountStarted();
+        var key = (clientVersion ?? "unknown", method.IsStream);
         if (!_clients.TryGetValue(key, out var count))
         {
             count = _clients.GetOrAdd(_clients.Count < MaxClientVersions ? key : (OtherVersion, method.IsStream), static _ => new StrongBox());
         }
 
         count.Increment();
+        return method;
     }
 
     /// <summary>Counts a call that has ended, and returns its duration.</summary>

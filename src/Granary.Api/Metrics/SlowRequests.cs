@@ -1,16 +1,16 @@
-using Granary.Hosting.Configuration;
+using Granary.Api.Calls;
 using Granary.Replication;
 using Grpc.Core;
 
 namespace Granary.Api.Metrics;
 
 /// <summary>Logs unary calls that exceed --warning-unary-request-duration, and ranges that exceed --warning-apply-duration, as etcd does.</summary>
-internal sealed partial class SlowRequests(ServerOptions options, ILogger<SlowRequests> logger)
+internal sealed partial class SlowRequests(ApiOptions options, ILogger<SlowRequests> logger)
 {
     private readonly MessageThrottle _throttle = new();
     private readonly TimeSpan _lowerThreshold = TimeSpan.FromTicks(Math.Min(options.WarningApplyDuration.Ticks, options.WarningUnaryRequestDuration.Ticks));
 
-    public void Check(RpcMethodMetrics method, TimeSpan duration, StatusCode code, HttpContext context)
+    public void Check(RpcMethodMetrics method, TimeSpan duration, StatusCode code, CallContext call)
     {
         // Lock and Campaign wait by design.
         if (duration <= _lowerThreshold || method.IsStream || method.Method is "Lock" or "Campaign")
@@ -21,8 +21,7 @@ internal sealed partial class SlowRequests(ServerOptions options, ILogger<SlowRe
         var threshold = method.Method == "Range" ? _lowerThreshold : options.WarningUnaryRequestDuration;
         if (duration > threshold && _throttle.TryPass(out var suppressed))
         {
-            var remote = context.Connection.RemoteIpAddress is { } address ? new System.Net.IPEndPoint(address, context.Connection.RemotePort).ToString() : "a local client";
-            LogSlow(logger, method.Service, method.Method, remote, duration.TotalMilliseconds, threshold.TotalMilliseconds, code, suppressed);
+            LogSlow(logger, method.Service, method.Method, call.RemoteEndPoint?.ToString() ?? "a local client", duration.TotalMilliseconds, threshold.TotalMilliseconds, code, suppressed);
         }
     }
 

@@ -1,10 +1,10 @@
 using Google.Protobuf;
 using Google.Protobuf.Collections;
 using Granary.Api.Routing;
-using Granary.Hosting.Configuration;
 using Granary.Mvcc.Auth;
 using Granary.Mvcc.Errors;
 using Granary.Protos;
+using Granary.Protos.Concurrency;
 using Granary.Storage.Replicas;
 
 namespace Granary.Api.Pipeline;
@@ -13,7 +13,7 @@ namespace Granary.Api.Pipeline;
 /// Enforces the storage quota. A request that would reach it raises the alarm, which rejects all writes that need space until it is disarmed.
 /// </summary>
 internal sealed partial class Quota(
-    Replica replica, Alarms alarms, LocalMember member, ServerOptions options, TimeProvider time, ILogger<Quota> logger)
+    Replica replica, Alarms alarms, LocalMember member, ApiOptions options, TimeProvider time, ILogger<Quota> logger)
 {
     // The estimated overhead of a key-value, and the estimated size of a lease.
     private const int KeyValueBytes = 256;
@@ -28,37 +28,38 @@ internal sealed partial class Quota(
     private bool _isRaising;
     private long _measuredAt = long.MinValue;
 
-    public static long CostOf(PutRequest request) => request.Key.Length + request.Value.Length + KeyValueBytes;
-
-    public static long CostOf(TxnRequest request) => Math.Max(CostOf(request.Success), CostOf(request.Failure));
-
-    public static long CostOf(LeaseGrantRequest _) => LeaseBytes;
-
-    /// <param name="cost">Bytes that a request may add to the store.</param>
-    /// <exception cref="EtcdException">They would exceed the quota.</exception>
-    public ValueTask Check(long cost)
+    /// <summary>The bytes that a request may add to the store.</summary>
+    public static long CostOf(IMessage? request) => request switch
     {
-        if (cost == 0)
-        {
-            return default;
-        }
+        PutRequest put => put.Key.Length + put.Value.Length + KeyValueBytes,
+        TxnRequest txn => Math.Max(CostOf(txn.Success), CostOf(txn.Failure)),
+        LeaseGrantRequest => LeaseBytes,
+        LockRequest @lock => @lock.Name.Length + KeyValueBytes + LeaseBytes,
+        CampaignRequest campaign => campaign.Name.Length + campaign.Value.Length + KeyValueBytes + LeaseBytes,
+        ProclaimRequest { Leader: { } leader } proclaim => leader.Key.Length + proclaim.Value.Length + KeyValueBytes,
+        _ => 0,
+    };
 
-        if (options.QuotaBackendBytes <= 0)
+    /// <summary>Adds a request's cost to the estimated size of the store; false if that would reach the quota.</summary>
+    public bool TryAdmit(long cost)
+    {
+        if (cost == 0 || options.QuotaBackendBytes <= 0)
         {
-            return default;
+            return true;
         }
 
         if (SizeBytes() + cost >= options.QuotaBackendBytes
             && (replica.State.HasAlarm(AlarmType.Nospace) || Measure() + cost >= options.QuotaBackendBytes))
         {
-            return Refuse();
+            return false;
         }
 
         Interlocked.Add(ref _sizeBytes, cost);
-        return default;
+        return true;
     }
 
-    private async ValueTask Refuse()
+    /// <summary>Raises the NOSPACE alarm, unless it is active or another request is raising it.</summary>
+    public async Task RaiseAlarm()
     {
         if (!replica.State.HasAlarm(AlarmType.Nospace) && Interlocked.Exchange(ref _isRaising, true) is false)
         {
@@ -72,8 +73,6 @@ internal sealed partial class Quota(
                 Volatile.Write(ref _isRaising, false);
             }
         }
-
-        throw new EtcdException(EtcdError.NoSpace);
     }
 
     private long SizeBytes()

@@ -12,7 +12,7 @@ namespace Granary.Api.Routing;
 internal sealed class Alarms(Replica replica, ICommitLog log, LeaderCalls leaders, GrainRouter router, LocalMember member)
 {
     /// <summary>The active alarms, optionally of one kind only.</summary>
-    public IEnumerable<AlarmMember> Up(AlarmType kind = AlarmType.None)
+    public IEnumerable<AlarmMember> Active(AlarmType kind = AlarmType.None)
     {
         var state = replica.State;
         AlarmMember[] ofDisk = log.Shortage is null ? [] : [new AlarmMember { MemberID = member.Id, Alarm = AlarmType.Nospace }];
@@ -39,10 +39,6 @@ internal sealed class Alarms(Replica replica, ICommitLog log, LeaderCalls leader
         return alarm;
     }
 
-    private async Task Set(AlarmMember alarm, bool isUp, Caller caller)
-    {
-        var leader = await leaders.Reach(CancellationToken.None);
-        var index = await leaders.Written(leader, router.Keyspace(leader).SetAlarm(alarm, isUp, caller));
-        await leaders.SeenIndex(leader, index, CancellationToken.None);
-    }
+    private Task Set(AlarmMember alarm, bool isUp, Caller caller) =>
+        leaders.WriteRecord(leader => router.Keyspace(leader).SetAlarm(alarm, isUp, caller), CancellationToken.None);
 }

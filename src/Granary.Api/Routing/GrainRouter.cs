@@ -14,9 +14,8 @@ using Orleans.Runtime;
 namespace Granary.Api.Routing;
 
 /// <summary>
-/// Routes a request to its grain by the range map and the lease slots. Reader grains are local to this silo; the others belong to the leader's term. A grain on
-/// another silo must be called immediately, in the same method, because the lookup marks the next call as one forwarded write. Also counts requests by key
-/// range.
+/// Routes a request to its grain by the range map and the lease slots. Reader grains are local to this silo; the others belong to the leader's term. It also
+/// counts requests by key range.
 /// </summary>
 internal sealed class GrainRouter(IGrainFactory grains, RangeWriters writers, KeyReads keys, Replica replica, IClusterMembershipService membership, ILocalSiloDetails silo)
 {
@@ -43,7 +42,7 @@ internal sealed class GrainRouter(IGrainFactory grains, RangeWriters writers, Ke
             response = (await read(reader))!;
         }
 
-        ThrowIfOut();
+        ThrowIfDeclaredDead();
         return response;
     }
 
@@ -53,7 +52,7 @@ internal sealed class GrainRouter(IGrainFactory grains, RangeWriters writers, Ke
     {
         _ = Reader(request.Key);
         var response = keys.Range(request, caller, cancellationToken);
-        ThrowIfOut();
+        ThrowIfDeclaredDead();
         return response;
     }
 
@@ -102,7 +101,7 @@ internal sealed class GrainRouter(IGrainFactory grains, RangeWriters writers, Ke
     public IKeyspaceGrain Keyspace(Leader leader) => Of(leader).Keyspace;
 
     // A silo that has been declared dead must not serve reads: Orleans forwards its local calls to other silos, which may be lagging.
-    private void ThrowIfOut()
+    private void ThrowIfDeclaredDead()
     {
         var known = membership.CurrentSnapshot;
         EtcdException.ThrowIf(known.Members.Count > 1 && known.GetSiloStatus(silo.SiloAddress).IsTerminating() ? EtcdError.Stopped : null);
@@ -117,11 +116,7 @@ internal sealed class GrainRouter(IGrainFactory grains, RangeWriters writers, Ke
         return route.Readers[position];
     }
 
-    private Route Of(Leader leader)
-    {
-        ForwardedCalls.Mark(!leader.IsOwn);
-        return Of(leader.Term);
-    }
+    private Route Of(Leader leader) => Of(leader.Term);
 
     private Route Of(long term)
     {

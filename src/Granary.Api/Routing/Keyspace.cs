@@ -39,14 +39,8 @@ internal sealed class Keyspace(GrainRouter router, LeaderCalls leaders, LocalMem
         return await router.Read(KeyRange.All.Start, reservation, reader => reader.AttachedKeys(lease, caller, reservation, cancellationToken), cancellationToken);
     }
 
-    public async Task<PutResponse> Put(PutRequest request, Caller caller, CancellationToken cancellationToken)
-    {
-        var leader = await leaders.Reach(cancellationToken);
-        var response = await leaders.Written(leader, router.Writer(leader, request.Key).Put(request, caller, cancellationToken));
-        await leaders.SeenRevision(leader, response.Header.Revision, cancellationToken);
-        member.Complete(response.Header);
-        return response;
-    }
+    public Task<PutResponse> Put(PutRequest request, Caller caller, CancellationToken cancellationToken) =>
+        leaders.Write(leader => router.Writer(leader, request.Key).Put(request, caller, cancellationToken), static response => response.Header, cancellationToken);
 
     /// <summary>A deletion whose response is known to be small.</summary>
     public Task<DeleteRangeResponse> DeleteRange(DeleteRangeRequest request, Caller caller, CancellationToken cancellationToken) =>
@@ -86,8 +80,7 @@ internal sealed class Keyspace(GrainRouter router, LeaderCalls leaders, LocalMem
 
     public async Task<CompactionResponse> Compact(CompactionRequest request, Caller caller, CancellationToken cancellationToken)
     {
-        var leader = await leaders.Reach(cancellationToken);
-        var response = await leaders.Written(leader, router.Keyspace(leader).Compact(request, caller, cancellationToken));
+        var (response, leader) = await leaders.Once(leader => router.Keyspace(leader).Compact(request, caller, cancellationToken), cancellationToken);
         if (!leader.IsOwn)
         {
             // A compaction has no revision of its own to wait for, so use the read barrier.
@@ -167,11 +160,8 @@ internal sealed class Keyspace(GrainRouter router, LeaderCalls leaders, LocalMem
         while (true)
         {
             // A reservation covers this member's memory, so it is not passed to a remote leader.
-            var leader = await leaders.Reach(cancellationToken);
-            if (await leaders.Written(leader, write(leader, leader.IsOwn ? reservation : null)) is { } response)
+            if (await leaders.Write<T?>(leader => write(leader, leader.IsOwn ? reservation : null), header!, cancellationToken) is { } response)
             {
-                await leaders.SeenRevision(leader, header(response).Revision, cancellationToken);
-                member.Complete(header(response));
                 return response;
             }
 

@@ -1,6 +1,7 @@
 using System.Diagnostics;
-using Granary.Hosting.Configuration;
+using Granary.Grains.KeyRanges;
 using Granary.Mvcc.Errors;
+using Granary.Protos;
 using Granary.Replication.Commits;
 using Granary.Replication.Roles;
 using Orleans.Runtime;
@@ -8,42 +9,76 @@ using Orleans.Runtime;
 namespace Granary.Api.Routing;
 
 /// <summary>
-/// What a request needs in a cluster: finding the leader, confirming leadership for linearizable reads, and timing out when the leader does not respond. A
-/// server with its own log needs none of these.
+/// Makes the calls that need the leader: it finds the leader, confirms leadership for linearizable reads, and times out if the leader does not respond.
+/// A server with its own log is always the leader, so nothing here waits.
 /// </summary>
-internal sealed class LeaderCalls(ILeadership leadership, ICommitLog log, ReadBarrier barrier, ServerOptions options)
+internal sealed class LeaderCalls(ILeadership leadership, ICommitLog log, ReadBarrier barrier, LocalMember member, ApiOptions options)
 {
     private static readonly TimeSpan RetryInterval = TimeSpan.FromMilliseconds(20);
 
     private readonly TimeSpan? _timeout = options.WriteTimeout;
-
-    /// <inheritdoc cref="ILeadership.IsLearner"/>
-    public bool IsLearner => leadership.IsLearner;
 
     /// <summary>Returns once local reads are linearizable: they reflect every response that was sent before this call.</summary>
     /// <exception cref="EtcdException">Leadership could not be confirmed in time.</exception>
     public ValueTask ConfirmLeadership(CancellationToken cancellationToken) =>
         leadership.Leader.IsOwn ? log.ConfirmLeadership(cancellationToken) : new(barrier.Pass(cancellationToken));
 
-    /// <inheritdoc cref="ILeadership.WaitForLeader"/>
-    public ValueTask<Leader> Reach(CancellationToken cancellationToken) => leadership.WaitForLeader(cancellationToken);
+    /// <summary>
+    /// Makes a write on the leader, at most once. It then waits until this member has the write's revision, so that the next local read sees it, and
+    /// completes the response header.
+    /// </summary>
+    /// <param name="write">Calls the leader's grain. If it returns null, nothing was written, and this method returns null too.</param>
+    /// <param name="header">Selects the response's header.</param>
+    /// <param name="cancellationToken">The call's cancellation token.</param>
+    /// <exception cref="EtcdException">The write was rejected, or its outcome is unknown.</exception>
+    public async Task<T> Write<T>(Func<Leader, ValueTask<T>> write, Func<T, ResponseHeader> header, CancellationToken cancellationToken)
+    {
+        var leader = await leadership.WaitForLeader(cancellationToken);
+        var response = await Call(leader, write);
+        if (response is not null)
+        {
+            if (!leader.IsOwn)
+            {
+                await WaitLocally(leadership.WaitForRevision, header(response).Revision, cancellationToken);
+            }
 
-    /// <summary>Awaits the result of a call to the leader.</summary>
-    /// <exception cref="EtcdException">The leader's term has ended; the call may still take effect.</exception>
-    /// <exception cref="TimeoutException">The leader does not respond; the call may still take effect.</exception>
-    public ValueTask<T> Written<T>(Leader leader, ValueTask<T> call) => _timeout is null || call.IsCompletedSuccessfully ? call : Await(leader, call);
+            member.Complete(header(response));
+        }
 
-    /// <summary>Makes an idempotent call to the leader. If its term ends meanwhile, the call is retried on the next leader, within the write timeout.</summary>
+        return response;
+    }
+
+    /// <summary>Makes a write that has no revision, at most once, and waits until this member has applied the log index that it returns.</summary>
+    /// <exception cref="EtcdException">The write was rejected, or its outcome is unknown.</exception>
+    public async Task WriteRecord(Func<Leader, ValueTask<long>> write, CancellationToken cancellationToken)
+    {
+        var leader = await leadership.WaitForLeader(cancellationToken);
+        var index = await Call(leader, write);
+        if (!leader.IsOwn)
+        {
+            await WaitLocally(leadership.WaitForApplied, index, cancellationToken);
+        }
+    }
+
+    /// <summary>Makes a call on the leader, at most once, without waiting for this member to apply its effects.</summary>
+    /// <exception cref="EtcdException">The call was rejected, or its outcome is unknown.</exception>
+    public async Task<(T Response, Leader Leader)> Once<T>(Func<Leader, ValueTask<T>> call, CancellationToken cancellationToken)
+    {
+        var leader = await leadership.WaitForLeader(cancellationToken);
+        return (await Call(leader, call), leader);
+    }
+
+    /// <summary>Makes an idempotent call on the leader. If its term ends meanwhile, the call is retried on the next leader, within the write timeout.</summary>
     /// <exception cref="EtcdException">The call was rejected, or no leader was available in time.</exception>
-    public async ValueTask<T> Asked<T>(Func<Leader, ValueTask<T>> call, CancellationToken cancellationToken)
+    public async Task<T> WithRetries<T>(Func<Leader, ValueTask<T>> call, CancellationToken cancellationToken)
     {
         var start = Stopwatch.GetTimestamp();
         while (true)
         {
-            var leader = await Reach(cancellationToken);
+            var leader = await leadership.WaitForLeader(cancellationToken);
             try
             {
-                return await Written(leader, call(leader));
+                return await Call(leader, call);
             }
             catch (EtcdException exception) when ((exception.Error == EtcdError.LeaderChanged || exception.OutcomeUnknown) && Stopwatch.GetElapsedTime(start) < _timeout)
             {
@@ -52,22 +87,22 @@ internal sealed class LeaderCalls(ILeadership leadership, ICommitLog log, ReadBa
         }
     }
 
-    /// <summary>Waits until this member has applied what a call to the leader changed or read, so that the next local read sees it.</summary>
-    /// <exception cref="EtcdException">This member is lagging or out of disk space. The call has still taken effect.</exception>
-    public ValueTask SeenRevision(Leader leader, long revision, CancellationToken cancellationToken) =>
-        leader.IsOwn ? default : Seen(token => leadership.WaitForRevision(revision, token), cancellationToken);
+    // A call to another silo gets an ID, by which the leader detects a duplicate. The ID is in the request context of the calling async method, and ends with it.
+    private ValueTask<T> Call<T>(Leader leader, Func<Leader, ValueTask<T>> call)
+    {
+        ForwardedCalls.Mark(!leader.IsOwn);
+        var calling = call(leader);
+        return _timeout is null || calling.IsCompletedSuccessfully ? calling : Await(leader, calling);
+    }
 
-    /// <inheritdoc cref="SeenRevision"/>
-    public ValueTask SeenIndex(Leader leader, long index, CancellationToken cancellationToken) =>
-        leader.IsOwn ? default : Seen(token => leadership.WaitForApplied(index, token), cancellationToken);
-
-    private async ValueTask Seen(Func<CancellationToken, ValueTask> caught, CancellationToken cancellationToken)
+    // A timeout means that this member is lagging or out of disk space. The write has still taken effect.
+    private async ValueTask WaitLocally(Func<long, CancellationToken, ValueTask> wait, long position, CancellationToken cancellationToken)
     {
         using var deadline = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
         deadline.CancelAfter(_timeout!.Value);
         try
         {
-            await caught(deadline.Token);
+            await wait(position, deadline.Token);
         }
         catch (OperationCanceledException) when (!cancellationToken.IsCancellationRequested)
         {

@@ -1,6 +1,5 @@
 using Granary.Grains.KeyRanges;
 using Granary.Grains.Replication;
-using Granary.Hosting.Configuration;
 using Granary.Mvcc.Errors;
 using Granary.Replication.Commits;
 using Granary.Replication.Roles;
@@ -12,7 +11,7 @@ namespace Granary.Api.Routing;
 /// Makes a linearizable read on a follower wait until the follower has every write that was acknowledged before the read arrived. All waiting reads share one
 /// read index request to the leader. A read that arrives while a request is in flight waits for the next one.
 /// </summary>
-internal sealed class ReadBarrier(ILeadership leadership, ICommitLog log, IGrainFactory grains, ServerOptions options)
+internal sealed class ReadBarrier(ILeadership leadership, ICommitLog log, IGrainFactory grains, ApiOptions options)
 {
     private static readonly TimeSpan RetryInterval = TimeSpan.FromMilliseconds(20);
 
@@ -38,7 +37,7 @@ internal sealed class ReadBarrier(ILeadership leadership, ICommitLog log, IGrain
         Task pass;
         lock (_gate)
         {
-            pass = _running.IsCompleted ? _running = Task.Run(Ask, CancellationToken.None) : _next ??= AskAfter(_running);
+            pass = _running.IsCompleted ? _running = Task.Run(ReadIndex, CancellationToken.None) : _next ??= ReadIndexAfter(_running);
         }
 
         try
@@ -52,7 +51,7 @@ internal sealed class ReadBarrier(ILeadership leadership, ICommitLog log, IGrain
         }
     }
 
-    private async Task AskAfter(Task before)
+    private async Task ReadIndexAfter(Task before)
     {
         await before.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing | ConfigureAwaitOptions.ForceYielding);
         lock (_gate)
@@ -60,16 +59,16 @@ internal sealed class ReadBarrier(ILeadership leadership, ICommitLog log, IGrain
             (_running, _next) = (_next!, null);
         }
 
-        await Ask();
+        await ReadIndex();
     }
 
-    private async Task Ask()
+    private async Task ReadIndex()
     {
         using var timeout = new CancellationTokenSource(_timeout);
         var start = Environment.TickCount64;
         try
         {
-            while (!await TryAsk(timeout.Token))
+            while (!await TryReadIndex(timeout.Token))
             {
                 await Task.Delay(RetryInterval, timeout.Token);
             }
@@ -86,7 +85,7 @@ internal sealed class ReadBarrier(ILeadership leadership, ICommitLog log, IGrain
         }
     }
 
-    private async Task<bool> TryAsk(CancellationToken timeout)
+    private async Task<bool> TryReadIndex(CancellationToken timeout)
     {
         var leader = await leadership.WaitForLeader(timeout);
         if (leader.IsOwn)

@@ -13,16 +13,16 @@ namespace Granary.Api.Services;
 
 /// <summary>The Auth service: hashes passwords, submits each change to the log, and issues tokens.</summary>
 internal sealed class AuthService(
-    Replica replica, LeaderCalls leaders, GrainRouter router, LocalMember member, Callers callers, ITokens tokens, SessionSharing sharing, Passwords passwords, RequestSize size, CallErrors errors) : Protos.Auth.AuthBase
+    Replica replica, LeaderCalls leaders, GrainRouter router, LocalMember member, Callers callers, ITokens tokens, SessionSharing sharing, Passwords passwords, RequestSize size)
 {
-    public override Task<AuthEnableResponse> AuthEnable(AuthEnableRequest request, ServerCallContext context) =>
-        Change(request, context, header => new AuthEnableResponse { Header = header });
+    public Task<AuthEnableResponse> AuthEnable(AuthEnableRequest request, CallContext call) =>
+        Change(request, call, header => new AuthEnableResponse { Header = header });
 
-    public override Task<AuthDisableResponse> AuthDisable(AuthDisableRequest request, ServerCallContext context) =>
-        Change(request, context, header => new AuthDisableResponse { Header = header });
+    public Task<AuthDisableResponse> AuthDisable(AuthDisableRequest request, CallContext call) =>
+        Change(request, call, header => new AuthDisableResponse { Header = header });
 
-    public override Task<AuthStatusResponse> AuthStatus(AuthStatusRequest request, ServerCallContext context) => Read(
-        context,
+    public Task<AuthStatusResponse> AuthStatus(AuthStatusRequest request, CallContext call) => Read(
+        call,
         (auth, caller) =>
         {
             EtcdException.ThrowIf(AccessRules.CheckAdmin(auth, caller));
@@ -30,62 +30,53 @@ internal sealed class AuthService(
         },
         (response, header) => response.Header = header);
 
-    public override async Task<AuthenticateResponse> Authenticate(AuthenticateRequest request, ServerCallContext context)
-    {
-        try
-        {
-            return new AuthenticateResponse { Token = await LogIn(request, context.CancellationToken), Header = member.NewHeader() };
-        }
-        catch (Exception exception)
-        {
-            throw await errors.Map(exception, context);
-        }
-    }
+    public async Task<AuthenticateResponse> Authenticate(AuthenticateRequest request, CallContext call) =>
+        new() { Token = await LogIn(request, call.CancellationToken), Header = member.NewHeader() };
 
-    public override Task<AuthUserAddResponse> UserAdd(AuthUserAddRequest request, ServerCallContext context) => Change(
+    public Task<AuthUserAddResponse> UserAdd(AuthUserAddRequest request, CallContext call) => Change(
         request,
-        context,
+        call,
         header => new AuthUserAddResponse { Header = header },
-        () => request.Options?.NoPassword is true ? Task.FromResult(ByteString.Empty) : passwords.Hash(request.Password, context.CancellationToken));
+        () => request.Options?.NoPassword is true ? Task.FromResult(ByteString.Empty) : passwords.Hash(request.Password, call.CancellationToken));
 
-    public override Task<AuthUserGetResponse> UserGet(AuthUserGetRequest request, ServerCallContext context) => Read(
-        context, (auth, caller) => AuthRules.Get(auth, caller, request), (response, header) => response.Header = header);
+    public Task<AuthUserGetResponse> UserGet(AuthUserGetRequest request, CallContext call) => Read(
+        call, (auth, caller) => AuthRules.Get(auth, caller, request), (response, header) => response.Header = header);
 
-    public override Task<AuthUserListResponse> UserList(AuthUserListRequest request, ServerCallContext context) => Read(
-        context, (auth, caller) => AuthRules.List(auth, caller, request), (response, header) => response.Header = header);
+    public Task<AuthUserListResponse> UserList(AuthUserListRequest request, CallContext call) => Read(
+        call, (auth, caller) => AuthRules.List(auth, caller, request), (response, header) => response.Header = header);
 
-    public override Task<AuthUserDeleteResponse> UserDelete(AuthUserDeleteRequest request, ServerCallContext context) =>
-        Change(request, context, header => new AuthUserDeleteResponse { Header = header });
+    public Task<AuthUserDeleteResponse> UserDelete(AuthUserDeleteRequest request, CallContext call) =>
+        Change(request, call, header => new AuthUserDeleteResponse { Header = header });
 
-    public override Task<AuthUserChangePasswordResponse> UserChangePassword(AuthUserChangePasswordRequest request, ServerCallContext context) => Change(
+    public Task<AuthUserChangePasswordResponse> UserChangePassword(AuthUserChangePasswordRequest request, CallContext call) => Change(
         request,
-        context,
+        call,
         header => new AuthUserChangePasswordResponse { Header = header },
-        () => request.Password.Length > 0 ? passwords.Hash(request.Password, context.CancellationToken) : Task.FromResult(GivenHash(request)));
+        () => request.Password.Length > 0 ? passwords.Hash(request.Password, call.CancellationToken) : Task.FromResult(GivenHash(request)));
 
-    public override Task<AuthUserGrantRoleResponse> UserGrantRole(AuthUserGrantRoleRequest request, ServerCallContext context) =>
-        Change(request, context, header => new AuthUserGrantRoleResponse { Header = header });
+    public Task<AuthUserGrantRoleResponse> UserGrantRole(AuthUserGrantRoleRequest request, CallContext call) =>
+        Change(request, call, header => new AuthUserGrantRoleResponse { Header = header });
 
-    public override Task<AuthUserRevokeRoleResponse> UserRevokeRole(AuthUserRevokeRoleRequest request, ServerCallContext context) =>
-        Change(request, context, header => new AuthUserRevokeRoleResponse { Header = header });
+    public Task<AuthUserRevokeRoleResponse> UserRevokeRole(AuthUserRevokeRoleRequest request, CallContext call) =>
+        Change(request, call, header => new AuthUserRevokeRoleResponse { Header = header });
 
-    public override Task<AuthRoleAddResponse> RoleAdd(AuthRoleAddRequest request, ServerCallContext context) =>
-        Change(request, context, header => new AuthRoleAddResponse { Header = header });
+    public Task<AuthRoleAddResponse> RoleAdd(AuthRoleAddRequest request, CallContext call) =>
+        Change(request, call, header => new AuthRoleAddResponse { Header = header });
 
-    public override Task<AuthRoleGetResponse> RoleGet(AuthRoleGetRequest request, ServerCallContext context) => Read(
-        context, (auth, caller) => AuthRules.Get(auth, caller, request), (response, header) => response.Header = header);
+    public Task<AuthRoleGetResponse> RoleGet(AuthRoleGetRequest request, CallContext call) => Read(
+        call, (auth, caller) => AuthRules.Get(auth, caller, request), (response, header) => response.Header = header);
 
-    public override Task<AuthRoleListResponse> RoleList(AuthRoleListRequest request, ServerCallContext context) => Read(
-        context, (auth, caller) => AuthRules.List(auth, caller, request), (response, header) => response.Header = header);
+    public Task<AuthRoleListResponse> RoleList(AuthRoleListRequest request, CallContext call) => Read(
+        call, (auth, caller) => AuthRules.List(auth, caller, request), (response, header) => response.Header = header);
 
-    public override Task<AuthRoleDeleteResponse> RoleDelete(AuthRoleDeleteRequest request, ServerCallContext context) =>
-        Change(request, context, header => new AuthRoleDeleteResponse { Header = header });
+    public Task<AuthRoleDeleteResponse> RoleDelete(AuthRoleDeleteRequest request, CallContext call) =>
+        Change(request, call, header => new AuthRoleDeleteResponse { Header = header });
 
-    public override Task<AuthRoleGrantPermissionResponse> RoleGrantPermission(AuthRoleGrantPermissionRequest request, ServerCallContext context) =>
-        Change(request, context, header => new AuthRoleGrantPermissionResponse { Header = header });
+    public Task<AuthRoleGrantPermissionResponse> RoleGrantPermission(AuthRoleGrantPermissionRequest request, CallContext call) =>
+        Change(request, call, header => new AuthRoleGrantPermissionResponse { Header = header });
 
-    public override Task<AuthRoleRevokePermissionResponse> RoleRevokePermission(AuthRoleRevokePermissionRequest request, ServerCallContext context) =>
-        Change(request, context, header => new AuthRoleRevokePermissionResponse { Header = header });
+    public Task<AuthRoleRevokePermissionResponse> RoleRevokePermission(AuthRoleRevokePermissionRequest request, CallContext call) =>
+        Change(request, call, header => new AuthRoleRevokePermissionResponse { Header = header });
 
     // The base64 hash that the client computed itself; empty for a password that never matches.
     private static ByteString GivenHash(AuthUserChangePasswordRequest request)
@@ -128,7 +119,7 @@ internal sealed class AuthService(
                 var token = tokens.Assign(state.Auth, now, state.AppliedIndex);
                 if (tokens.Share(token, state.AppliedIndex) is { } session)
                 {
-                    await sharing.Tell(session);
+                    await sharing.Share(session);
                 }
 
                 return token;
@@ -143,43 +134,27 @@ internal sealed class AuthService(
     }
 
     private async Task<TResponse> Read<TResponse>(
-        ServerCallContext context, Func<AuthState, Caller, TResponse> read, Action<TResponse, ResponseHeader> setHeader)
+        CallContext call, Func<AuthState, Caller, TResponse> read, Action<TResponse, ResponseHeader> setHeader)
     {
-        try
-        {
-            await leaders.ConfirmLeadership(context.CancellationToken);
-            var response = read(replica.State.Auth, callers.Of(context));
-            setHeader(response, member.NewHeader());
-            return response;
-        }
-        catch (Exception exception)
-        {
-            throw await errors.Map(exception, context);
-        }
+        await leaders.ConfirmLeadership(call.CancellationToken);
+        var response = read(replica.State.Auth, callers.Of(call));
+        setHeader(response, member.NewHeader());
+        return response;
     }
 
     private async Task<TResponse> Change<TResponse>(
-        IMessage request, ServerCallContext context, Func<ResponseHeader, TResponse> answer, Func<Task<ByteString>>? hash = null)
+        IMessage request, CallContext call, Func<ResponseHeader, TResponse> respond, Func<Task<ByteString>>? hash = null)
     {
-        try
-        {
-            EtcdException.ThrowIf(CheckPassword(request));
-            await leaders.ConfirmLeadership(context.CancellationToken);
-            var caller = callers.Of(context);
-            size.Check(request);
+        EtcdException.ThrowIf(CheckPassword(request));
+        await leaders.ConfirmLeadership(call.CancellationToken);
+        var caller = callers.Of(call);
+        size.Check(request);
 
-            // Hashing is expensive, so reject unauthorized callers first. The permission is checked again when the change is evaluated.
-            EtcdException.ThrowIf(AccessRules.CheckAdmin(replica.State.Auth, caller));
-            var hashed = hash is null ? ByteString.Empty : await hash();
-            context.CancellationToken.ThrowIfCancellationRequested();
-            var leader = await leaders.Reach(context.CancellationToken);
-            var index = await leaders.Written(leader, router.Keyspace(leader).ChangeAuth(new AuthRequest(request), hashed, caller, context.CancellationToken));
-            await leaders.SeenIndex(leader, index, context.CancellationToken);
-            return answer(member.NewHeader());
-        }
-        catch (Exception exception)
-        {
-            throw await errors.Map(exception, context);
-        }
+        // Hashing is expensive, so reject unauthorized callers first. The permission is checked again when the change is evaluated.
+        EtcdException.ThrowIf(AccessRules.CheckAdmin(replica.State.Auth, caller));
+        var hashed = hash is null ? ByteString.Empty : await hash();
+        call.CancellationToken.ThrowIfCancellationRequested();
+        await leaders.WriteRecord(leader => router.Keyspace(leader).ChangeAuth(new AuthRequest(request), hashed, caller, call.CancellationToken), call.CancellationToken);
+        return respond(member.NewHeader());
     }
 }

@@ -9,103 +9,51 @@ using Grpc.Core;
 
 namespace Granary.Api.Services;
 
-/// <summary>The Cluster service. A server with its own log is the only member: it cannot be removed, and no members can be added.</summary>
-internal sealed class ClusterService(Callers callers, ICommitLog log, LeaderCalls leaders, LocalMember member, Members members, CallErrors errors)
-    : Cluster.ClusterBase
+/// <summary>The Cluster service.</summary>
+internal sealed class ClusterService(Callers callers, LeaderCalls leaders, LocalMember member, IMembers members)
 {
-    public override async Task<MemberListResponse> MemberList(MemberListRequest request, ServerCallContext context)
+    public async Task<MemberListResponse> MemberList(MemberListRequest request, CallContext call)
     {
-        try
+        if (request.Linearizable)
         {
-            if (request.Linearizable)
-            {
-                await leaders.ConfirmLeadership(context.CancellationToken);
-            }
+            await leaders.ConfirmLeadership(call.CancellationToken);
+        }
 
-            callers.User(context);
-            return new MemberListResponse { Header = member.Complete(new ResponseHeader()), Members = { await members.List(request.Linearizable) } };
-        }
-        catch (Exception exception)
-        {
-            throw await errors.Map(exception, context);
-        }
+        callers.User(call);
+        return new MemberListResponse { Header = member.Complete(new ResponseHeader()), Members = { await members.List(request.Linearizable) } };
     }
 
-    public override async Task<MemberAddResponse> MemberAdd(MemberAddRequest request, ServerCallContext context)
+    public async Task<MemberAddResponse> MemberAdd(MemberAddRequest request, CallContext call)
     {
-        CallErrors.ThrowIf(request.PeerURLs.Count == 0 || !request.PeerURLs.All(IsPeerUrl) ? EtcdError.BadMemberUrls : null);
-        CallErrors.Run(() => callers.Admin(context));
-        try
-        {
-            if (!members.AreShared)
-            {
-                EtcdException.ThrowIf(request.PeerURLs.Intersect((await members.List(mustBeNew: false)).SelectMany(static one => one.PeerURLs)).Any() ? EtcdError.PeerUrlExists : null);
-                throw new RpcException(new Status(
-                    StatusCode.Unimplemented, "etcdserver: this server is a cluster of its own and takes no further members: several share a log with --engine=postgres"));
-            }
-
-            await leaders.ConfirmLeadership(context.CancellationToken);
-            var added = await members.Add(request.PeerURLs, request.IsLearner);
-            return new MemberAddResponse { Header = member.Complete(new ResponseHeader()), Member = added, Members = { await members.List(mustBeNew: true) } };
-        }
-        catch (Exception exception)
-        {
-            throw await errors.Map(exception, context);
-        }
+        EtcdException.ThrowIf(request.PeerURLs.Count == 0 || !request.PeerURLs.All(IsPeerUrl) ? EtcdError.BadMemberUrls : null);
+        callers.Admin(call);
+        await leaders.ConfirmLeadership(call.CancellationToken);
+        var added = await members.Add(request.PeerURLs, request.IsLearner);
+        return new MemberAddResponse { Header = member.Complete(new ResponseHeader()), Member = added, Members = { await members.List(mustBeCurrent: true) } };
     }
 
-    public override async Task<MemberRemoveResponse> MemberRemove(MemberRemoveRequest request, ServerCallContext context)
+    public async Task<MemberRemoveResponse> MemberRemove(MemberRemoveRequest request, CallContext call)
     {
-        try
-        {
-            callers.Admin(context);
-            await leaders.ConfirmLeadership(context.CancellationToken);
-            await members.Remove(request.ID);
-            return new MemberRemoveResponse { Header = member.Complete(new ResponseHeader()), Members = { await members.List(mustBeNew: true) } };
-        }
-        catch (Exception exception)
-        {
-            throw await errors.Map(exception, context);
-        }
+        callers.Admin(call);
+        await leaders.ConfirmLeadership(call.CancellationToken);
+        await members.Remove(request.ID);
+        return new MemberRemoveResponse { Header = member.Complete(new ResponseHeader()), Members = { await members.List(mustBeCurrent: true) } };
     }
 
-    public override async Task<MemberUpdateResponse> MemberUpdate(MemberUpdateRequest request, ServerCallContext context)
+    public async Task<MemberUpdateResponse> MemberUpdate(MemberUpdateRequest request, CallContext call)
     {
-        try
-        {
-            var caller = callers.Admin(context);
-            if (members.AreShared)
-            {
-                await leaders.ConfirmLeadership(context.CancellationToken);
-                await members.SetPeerUrls(request.ID, request.PeerURLs);
-            }
-            else
-            {
-                CallErrors.ThrowIf(request.ID == member.Id ? null : EtcdError.MemberNotFound);
-                await log.SetPeerUrls(new PeerUrlsRecord([.. request.PeerURLs]), caller);
-            }
-
-            return new MemberUpdateResponse { Header = member.Complete(new ResponseHeader()), Members = { await members.List(mustBeNew: true) } };
-        }
-        catch (Exception exception)
-        {
-            throw await errors.Map(exception, context);
-        }
+        var caller = callers.Admin(call);
+        await leaders.ConfirmLeadership(call.CancellationToken);
+        await members.SetPeerUrls(request.ID, request.PeerURLs, caller);
+        return new MemberUpdateResponse { Header = member.Complete(new ResponseHeader()), Members = { await members.List(mustBeCurrent: true) } };
     }
 
-    public override async Task<MemberPromoteResponse> MemberPromote(MemberPromoteRequest request, ServerCallContext context)
+    public async Task<MemberPromoteResponse> MemberPromote(MemberPromoteRequest request, CallContext call)
     {
-        try
-        {
-            callers.Admin(context);
-            await leaders.ConfirmLeadership(context.CancellationToken);
-            await members.Promote(request.ID, context.CancellationToken);
-            return new MemberPromoteResponse { Header = member.Complete(new ResponseHeader()), Members = { await members.List(mustBeNew: true) } };
-        }
-        catch (Exception exception)
-        {
-            throw await errors.Map(exception, context);
-        }
+        callers.Admin(call);
+        await leaders.ConfirmLeadership(call.CancellationToken);
+        await members.Promote(request.ID, call.CancellationToken);
+        return new MemberPromoteResponse { Header = member.Complete(new ResponseHeader()), Members = { await members.List(mustBeCurrent: true) } };
     }
 
     // Scheme, host and port, and no more.

@@ -24,7 +24,7 @@ internal sealed class ContenderQueue(Keyspace keyspace, KvService kv, Watches wa
             return (await leaseService.Grant(new LeaseGrantRequest { TTL = OwnLeaseSeconds }, caller, cancellationToken)).ID;
         }
 
-        await leaders.Asked(leader => router.Lease(leader, given).KeepAlive([given], caller, cancellationToken), cancellationToken);
+        await leaders.WithRetries(leader => router.Lease(leader, given).KeepAlive([given], caller, cancellationToken), cancellationToken);
         return given;
     }
 

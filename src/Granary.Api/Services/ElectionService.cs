@@ -12,113 +12,77 @@ namespace Granary.Api.Services;
 
 /// <summary>The Election service. The leader is the owner of the oldest key under the election's name, and that key's value is its proclamation.</summary>
 internal sealed class ElectionService(
-    Callers callers, Keyspace keyspace, KvService kv, Watches watches, ContenderQueue contenders, LongRunningCalls longRunning, ConcurrencyErrors errors) : Election.ElectionBase
+    Callers callers, Keyspace keyspace, KvService kv, Watches watches, ContenderQueue contenders, LongRunningCalls longRunning)
 {
     private const string NoLeaderField = "\"leader\" field must be provided";
 
-    public override async Task<CampaignResponse> Campaign(CampaignRequest request, ServerCallContext context)
+    public async Task<CampaignResponse> Campaign(CampaignRequest request, CallContext call)
     {
+        using var ended = longRunning.Begin(call);
+        var cancellationToken = ended.Token;
+        var caller = callers.Of(call);
+        var lease = await contenders.Lease(request.Lease, caller, cancellationToken);
+        var key = ContenderQueue.Key(request.Name, lease);
+        var entered = await contenders.Enter(request.Name, key, request.Value, lease, caller, cancellationToken);
+        var existing = entered.Succeeded ? null : entered.Responses[0].ResponseRange.Kvs[0];
+        var createRevision = existing?.CreateRevision ?? entered.Header.Revision;
+        var hasEntered = false;
         try
         {
-            using var ended = longRunning.Begin(context);
-            var cancellationToken = ended.Token;
-            var caller = callers.Of(context);
-            var lease = await contenders.Lease(request.Lease, caller, cancellationToken);
-            var key = ContenderQueue.Key(request.Name, lease);
-            var entered = await contenders.Enter(request.Name, key, request.Value, lease, caller, cancellationToken);
-            var existing = entered.Succeeded ? null : entered.Responses[0].ResponseRange.Kvs[0];
-            var createRevision = existing?.CreateRevision ?? entered.Header.Revision;
-            var hasEntered = false;
-            try
+            if (existing is not null && !existing.Value.Equals(request.Value))
             {
-                if (existing is not null && !existing.Value.Equals(request.Value))
-                {
-                    await Put(key, createRevision, request.Value, lease, caller, cancellationToken);
-                }
-
-                hasEntered = true;
-                if (!ContenderQueue.IsFirst(entered, createRevision))
-                {
-                    await contenders.ForTurn(request.Name, createRevision, () => callers.Of(context), cancellationToken);
-                }
-            }
-            catch when (!hasEntered || cancellationToken.IsCancellationRequested)
-            {
-                // Other failures keep the key: a client whose auth token has expired, for example, can campaign again without losing its position.
-                await Resign(key, createRevision, caller, CancellationToken.None);
-                throw;
+                await Put(key, createRevision, request.Value, lease, caller, cancellationToken);
             }
 
-            return new CampaignResponse
+            hasEntered = true;
+            if (!ContenderQueue.IsFirst(entered, createRevision))
             {
-                Header = entered.Header,
-                Leader = new LeaderKey { Name = request.Name, Key = key, Rev = createRevision, Lease = lease },
-            };
-        }
-        catch (Exception exception)
-        {
-            throw await errors.Map(exception, context);
-        }
-    }
-
-    public override async Task<ProclaimResponse> Proclaim(ProclaimRequest request, ServerCallContext context)
-    {
-        try
-        {
-            var leader = request.Leader ?? throw ConcurrencyErrors.Of(NoLeaderField);
-            var caller = callers.Of(context);
-            var lease = await contenders.Lease(leader.Lease, caller, context.CancellationToken);
-            return new ProclaimResponse { Header = await Put(leader.Key, leader.Rev, request.Value, lease, caller, context.CancellationToken) };
-        }
-        catch (Exception exception)
-        {
-            throw await errors.Map(exception, context);
-        }
-    }
-
-    public override async Task<LeaderResponse> Leader(LeaderRequest request, ServerCallContext context)
-    {
-        try
-        {
-            var oldest = await keyspace.Range(ContenderQueue.Oldest(request.Name), callers.Of(context), context.CancellationToken);
-            return oldest.Kvs.Count > 0
-                ? new LeaderResponse { Header = oldest.Header, Kv = oldest.Kvs[0] }
-                : throw ConcurrencyErrors.Of("election: no leader");
-        }
-        catch (Exception exception)
-        {
-            throw await errors.Map(exception, context);
-        }
-    }
-
-    public override async Task Observe(LeaderRequest request, IServerStreamWriter<LeaderResponse> responseStream, ServerCallContext context)
-    {
-        using var ended = longRunning.Begin(context);
-        try
-        {
-            var responses = responseStream.Metered(context);
-            while (true)
-            {
-                await ObserveOne(request.Name, callers.Of(context), responses, ended.Token);
+                await contenders.ForTurn(request.Name, createRevision, () => callers.Of(call), cancellationToken);
             }
         }
-        catch (Exception exception)
+        catch when (!hasEntered || cancellationToken.IsCancellationRequested)
         {
-            throw await errors.Map(exception, context);
+            // Other failures keep the key: a client whose auth token has expired, for example, can campaign again without losing its position.
+            await Resign(key, createRevision, caller, CancellationToken.None);
+            throw;
+        }
+
+        return new CampaignResponse
+        {
+            Header = entered.Header,
+            Leader = new LeaderKey { Name = request.Name, Key = key, Rev = createRevision, Lease = lease },
+        };
+    }
+
+    public async Task<ProclaimResponse> Proclaim(ProclaimRequest request, CallContext call)
+    {
+        var leader = request.Leader ?? throw CallErrors.Of(StatusCode.Unknown, NoLeaderField);
+        var caller = callers.Of(call);
+        var lease = await contenders.Lease(leader.Lease, caller, call.CancellationToken);
+        return new ProclaimResponse { Header = await Put(leader.Key, leader.Rev, request.Value, lease, caller, call.CancellationToken) };
+    }
+
+    public async Task<LeaderResponse> Leader(LeaderRequest request, CallContext call)
+    {
+        var oldest = await keyspace.Range(ContenderQueue.Oldest(request.Name), callers.Of(call), call.CancellationToken);
+        return oldest.Kvs.Count > 0
+            ? new LeaderResponse { Header = oldest.Header, Kv = oldest.Kvs[0] }
+            : throw CallErrors.Of(StatusCode.Unknown, "election: no leader");
+    }
+
+    public async Task Observe(LeaderRequest request, IResponseStream<LeaderResponse> responses, CallContext call)
+    {
+        using var ended = longRunning.Begin(call);
+        while (true)
+        {
+            await ObserveOne(request.Name, callers.Of(call), responses, ended.Token);
         }
     }
 
-    public override async Task<ResignResponse> Resign(ResignRequest request, ServerCallContext context)
+    public async Task<ResignResponse> Resign(ResignRequest request, CallContext call)
     {
-        try
-        {
-            var leader = request.Leader ?? throw ConcurrencyErrors.Of(NoLeaderField);
-            return new ResignResponse { Header = await Resign(leader.Key, leader.Rev, callers.Of(context), context.CancellationToken) };
-        }
-        catch (Exception exception)
-        {
-            throw await errors.Map(exception, context);
-        }
+        var leader = request.Leader ?? throw CallErrors.Of(StatusCode.Unknown, NoLeaderField);
+        return new ResignResponse { Header = await Resign(leader.Key, leader.Rev, callers.Of(call), call.CancellationToken) };
     }
 
     private async Task<ResponseHeader> Put(ByteString key, long createRevision, ByteString value, long lease, Caller caller, CancellationToken cancellationToken)
@@ -131,7 +95,7 @@ internal sealed class ElectionService(
             },
             caller,
             cancellationToken);
-        return put.Succeeded ? put.Header : throw ConcurrencyErrors.Of("election: not leader");
+        return put.Succeeded ? put.Header : throw CallErrors.Of(StatusCode.Unknown, "election: not leader");
     }
 
     private async Task<ResponseHeader> Resign(ByteString key, long createRevision, Caller caller, CancellationToken cancellationToken)
@@ -148,7 +112,7 @@ internal sealed class ElectionService(
     }
 
     /// <summary>Waits for a leader, and reports its proclamations until its key is deleted.</summary>
-    private async Task ObserveOne(ByteString name, Caller caller, IServerStreamWriter<LeaderResponse> responses, CancellationToken cancellationToken)
+    private async Task ObserveOne(ByteString name, Caller caller, IResponseStream<LeaderResponse> responses, CancellationToken cancellationToken)
     {
         var oldest = await keyspace.Range(ContenderQueue.Oldest(name), caller, cancellationToken);
         var leader = oldest.Kvs.Count > 0
@@ -159,7 +123,7 @@ internal sealed class ElectionService(
             return;
         }
 
-        await responses.WriteAsync(leader, cancellationToken);
+        await responses.Write(leader, flush: true, cancellationToken);
         await using var watch = await watches.Watch(new WatchCreateRequest { Key = leader.Kv.Key, StartRevision = leader.Header.Revision + 1 }, caller);
         while (await watch.Next(cancellationToken) is { } changes)
         {
@@ -170,7 +134,7 @@ internal sealed class ElectionService(
                     return;
                 }
 
-                await responses.WriteAsync(new LeaderResponse { Header = At(leader.Header, changes.Header.Revision), Kv = change.Kv }, cancellationToken);
+                await responses.Write(new LeaderResponse { Header = At(leader.Header, changes.Header.Revision), Kv = change.Kv }, flush: true, cancellationToken);
             }
         }
     }

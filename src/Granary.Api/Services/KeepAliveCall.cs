@@ -1,3 +1,4 @@
+using Granary.Api.Calls;
 using Granary.Api.Routing;
 using Granary.Grains.Leases;
 using Granary.Grains.Tracing;
@@ -15,16 +16,13 @@ internal sealed class KeepAliveCall(Func<Caller> findCaller, GrainRouter router,
 {
     private const int MaxBatch = 1024;
 
-    private static readonly WriteOptions Flushed = new();
-    private static readonly WriteOptions Unflushed = new(WriteFlags.BufferHint);
-
-    private static readonly Task<LeaseRenewals> NoneAsked = Task.FromResult(new LeaseRenewals(0, []));
+    private static readonly Task<LeaseRenewals> NoRenewals = Task.FromResult(new LeaseRenewals(0, []));
 
     private readonly List<long> _batch = [];
 
     /// <summary>Runs until the client has closed its side and received all responses, or disconnects.</summary>
     public async Task Run(
-        IAsyncStreamReader<LeaseKeepAliveRequest> requests, IServerStreamWriter<LeaseKeepAliveResponse> responses, CancellationTokenSource ended)
+        IRequestStream<LeaseKeepAliveRequest> requests, IResponseStream<LeaseKeepAliveResponse> responses, CancellationTokenSource ended)
     {
         metrics.KeepAliveStreams.Add(1);
         var next = requests.MoveNext(ended.Token);
@@ -52,7 +50,7 @@ internal sealed class KeepAliveCall(Func<Caller> findCaller, GrainRouter router,
         }
     }
 
-    private async Task RespondToAll(IServerStreamWriter<LeaseKeepAliveResponse> responses, CancellationToken cancellationToken)
+    private async Task RespondToAll(IResponseStream<LeaseKeepAliveResponse> responses, CancellationToken cancellationToken)
     {
         try
         {
@@ -70,7 +68,7 @@ internal sealed class KeepAliveCall(Func<Caller> findCaller, GrainRouter router,
 
     /// <summary>Renews leases in the grains of all slots concurrently, and responds in request order.</summary>
     /// <exception cref="EtcdException">One renewal was rejected, and no response was written.</exception>
-    private async Task Respond(List<long> batch, IServerStreamWriter<LeaseKeepAliveResponse> responses, CancellationToken cancellationToken)
+    private async Task Respond(List<long> batch, IResponseStream<LeaseKeepAliveResponse> responses, CancellationToken cancellationToken)
     {
         var renewals = await Renew(batch, cancellationToken);
         var headers = new ResponseHeader?[LeaseGrainKey.Slots];
@@ -79,14 +77,13 @@ internal sealed class KeepAliveCall(Func<Caller> findCaller, GrainRouter router,
         {
             var slot = LeaseGrainKey.SlotOf(batch[i]);
             var renewal = renewals[slot];
-            responses.WriteOptions = i == batch.Count - 1 ? Flushed : Unflushed;
             var response = new LeaseKeepAliveResponse
             {
                 Header = headers[slot] ??= member.Complete(new ResponseHeader { Revision = renewal.Revision }),
                 ID = batch[i],
                 TTL = renewal.TtlSeconds[ofSlot[slot]++],
             };
-            await responses.WriteAsync(response, cancellationToken);
+            await responses.Write(response, flush: i == batch.Count - 1, cancellationToken);
         }
     }
 
@@ -101,7 +98,7 @@ internal sealed class KeepAliveCall(Func<Caller> findCaller, GrainRouter router,
         }
 
         return await Task.WhenAll(ids.Select((some, slot) => some is null
-            ? NoneAsked
-            : leaders.Asked(leader => router.LeaseSlots(leader)[slot].KeepAlive([.. some], caller, cancellationToken), cancellationToken).AsTask()));
+            ? NoRenewals
+            : leaders.WithRetries(leader => router.LeaseSlots(leader)[slot].KeepAlive([.. some], caller, cancellationToken), cancellationToken)));
     }
 }

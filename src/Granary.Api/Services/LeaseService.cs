@@ -3,7 +3,6 @@ using Granary.Api.Identity;
 using Granary.Api.Metrics;
 using Granary.Api.Pipeline;
 using Granary.Api.Routing;
-using Granary.Gateway;
 using Granary.Grains.KeyRanges;
 using Granary.Grains.Leases;
 using Granary.Grains.Tracing;
@@ -23,126 +22,77 @@ internal sealed class LeaseService(
     LeaderCalls leaders,
     ResponseBudget budget,
     LocalMember member,
-    Quota quota,
     LongRunningCalls longRunning,
-    CallErrors errors,
     LeaseMetrics metrics)
-    : Lease.LeaseBase
 {
     private const long MaxTtlSeconds = 9_000_000_000;
 
-    public override async Task<LeaseGrantResponse> LeaseGrant(LeaseGrantRequest request, ServerCallContext context)
+    public async Task<LeaseGrantResponse> LeaseGrant(LeaseGrantRequest request, CallContext call)
     {
         using var span = GrainTrace.StartCall("ILeaseGrain/Grant");
-        try
-        {
-            var caller = callers.User(context);
-            EtcdException.ThrowIf(request.TTL > MaxTtlSeconds ? EtcdError.LeaseTtlTooLarge : null);
-            var response = await Grant(request, caller, context.CancellationToken);
-            member.Complete(response.Header);
-            return response;
-        }
-        catch (Exception exception)
-        {
-            throw await errors.Map(exception, context);
-        }
+        var caller = callers.User(call);
+        EtcdException.ThrowIf(request.TTL > MaxTtlSeconds ? EtcdError.LeaseTtlTooLarge : null);
+        var response = await Grant(request, caller, call.CancellationToken);
+        member.Complete(response.Header);
+        return response;
     }
 
-    public override async Task<LeaseRevokeResponse> LeaseRevoke(LeaseRevokeRequest request, ServerCallContext context)
+    public async Task<LeaseRevokeResponse> LeaseRevoke(LeaseRevokeRequest request, CallContext call)
     {
         using var span = GrainTrace.StartCall("ILeaseGrain/Revoke");
-        try
-        {
-            var caller = callers.User(context);
-            var leader = await leaders.Reach(context.CancellationToken);
-            var response = await leaders.Written(leader, router.Lease(leader, request.ID).Revoke(request, caller, context.CancellationToken));
-            await leaders.SeenRevision(leader, response.Header.Revision, context.CancellationToken);
-            member.Complete(response.Header);
-            return response;
-        }
-        catch (Exception exception)
-        {
-            throw await errors.Map(exception, context);
-        }
+        var caller = callers.User(call);
+        return await leaders.Write(
+            leader => router.Lease(leader, request.ID).Revoke(request, caller, call.CancellationToken), static response => response.Header, call.CancellationToken);
     }
 
-    public override async Task LeaseKeepAlive(
-        IAsyncStreamReader<LeaseKeepAliveRequest> requestStream,
-        IServerStreamWriter<LeaseKeepAliveResponse> responseStream,
-        ServerCallContext context)
+    public async Task LeaseKeepAlive(
+        IRequestStream<LeaseKeepAliveRequest> requests,
+        IResponseStream<LeaseKeepAliveResponse> responses,
+        CallContext call)
     {
-        try
-        {
-            using var ended = longRunning.Begin(context);
-            await new KeepAliveCall(() => callers.Of(context), router, leaders, member, metrics).Run(requestStream.Metered(context), responseStream.Metered(context), ended);
-        }
-        catch (Exception exception) when (CallErrors.IsDeparture(exception, context))
-        {
-            throw CallErrors.Left(context);
-        }
-        catch (Exception exception)
-        {
-            throw await errors.Map(exception, context);
-        }
+        using var ended = longRunning.Begin(call);
+        await new KeepAliveCall(() => callers.Of(call), router, leaders, member, metrics).Run(requests, responses, ended);
     }
 
-    public override async Task<LeaseTimeToLiveResponse> LeaseTimeToLive(LeaseTimeToLiveRequest request, ServerCallContext context)
+    public async Task<LeaseTimeToLiveResponse> LeaseTimeToLive(LeaseTimeToLiveRequest request, CallContext call)
     {
         using var span = GrainTrace.StartCall("ILeaseGrain/TimeToLive");
-        var reservation = request.Keys ? LargeResponses.Share(budget, context) : null;
-        try
+        var reservation = request.Keys ? call.Reserve(budget) : null;
+        var caller = callers.Of(call);
+        var response = await leaders.WithRetries(leader => router.Lease(leader, request.ID).TimeToLive(request, caller, call.CancellationToken), call.CancellationToken);
+        if (reservation is not null && response.TTL >= 0)
         {
-            var caller = callers.Of(context);
-            var response = await leaders.Asked(leader => router.Lease(leader, request.ID).TimeToLive(request, caller, context.CancellationToken), context.CancellationToken);
-            if (reservation is not null && response.TTL >= 0)
-            {
-                response.Keys.AddRange(await keyspace.AttachedKeys(request.ID, caller, reservation, context.CancellationToken));
-                LargeResponses.Hold(context, reservation);
-            }
+            response.Keys.AddRange(await keyspace.AttachedKeys(request.ID, caller, reservation, call.CancellationToken));
+        }
 
-            member.Complete(response.Header);
-            return response;
-        }
-        catch (Exception exception)
-        {
-            reservation?.Dispose();
-            throw await errors.Map(exception, context);
-        }
+        member.Complete(response.Header);
+        return response;
     }
 
-    public override async Task<LeaseLeasesResponse> LeaseLeases(LeaseLeasesRequest request, ServerCallContext context)
+    public async Task<LeaseLeasesResponse> LeaseLeases(LeaseLeasesRequest request, CallContext call)
     {
         using var span = GrainTrace.StartCall("ILeaseGrain/Leases");
-        try
-        {
-            var caller = callers.Of(context);
-            await leaders.ConfirmLeadership(context.CancellationToken);
-            var response = new LeaseLeasesResponse { Header = member.NewHeader() };
-            var slots = await Task.WhenAll(Enumerable.Range(0, LeaseGrainKey.Slots).Select(slot =>
-                leaders.Asked(leader => router.LeaseSlots(leader)[slot].Leases(caller, context.CancellationToken), context.CancellationToken).AsTask()));
-            response.Leases.AddRange(slots
-                .SelectMany(static leases => leases)
-                .OrderBy(static lease => lease.Remaining)
-                .Select(static lease => new LeaseStatus { ID = lease.Id }));
-            return response;
-        }
-        catch (Exception exception)
-        {
-            throw await errors.Map(exception, context);
-        }
+        var caller = callers.Of(call);
+        await leaders.ConfirmLeadership(call.CancellationToken);
+        var response = new LeaseLeasesResponse { Header = member.NewHeader() };
+        var slots = await Task.WhenAll(Enumerable.Range(0, LeaseGrainKey.Slots).Select(slot =>
+            leaders.WithRetries(leader => router.LeaseSlots(leader)[slot].Leases(caller, call.CancellationToken), call.CancellationToken)));
+        response.Leases.AddRange(slots
+            .SelectMany(static leases => leases)
+            .OrderBy(static lease => lease.Remaining)
+            .Select(static lease => new LeaseStatus { ID = lease.Id }));
+        return response;
     }
 
     /// <summary>Grants a lease, with a generated ID if the request has none.</summary>
     public async Task<LeaseGrantResponse> Grant(LeaseGrantRequest request, Caller caller, CancellationToken cancellationToken)
     {
-        await quota.Check(Quota.CostOf(request));
         while (true)
         {
             var named = request.ID != 0 ? request : new LeaseGrantRequest { ID = (long)RandomId.New(), TTL = request.TTL };
             try
             {
-                var leader = await leaders.Reach(cancellationToken);
-                return await leaders.Written(leader, router.Lease(leader, named.ID).Grant(named, caller, cancellationToken));
+                return (await leaders.Once(leader => router.Lease(leader, named.ID).Grant(named, caller, cancellationToken), cancellationToken)).Response;
             }
             catch (EtcdException exception) when (exception.Error == EtcdError.LeaseExists && request.ID == 0)
             {

@@ -12,58 +12,44 @@ using Grpc.Core;
 namespace Granary.Api.Services;
 
 /// <summary>The Lock service: a lock belongs to the oldest key below its name, for as long as that key's lease lives.</summary>
-internal sealed class LockService(Callers callers, Keyspace keyspace, KvService kv, ContenderQueue contenders, LongRunningCalls longRunning, ConcurrencyErrors errors) : Protos.Concurrency.Lock.LockBase
+internal sealed class LockService(Callers callers, Keyspace keyspace, KvService kv, ContenderQueue contenders, LongRunningCalls longRunning)
 {
-    public override async Task<LockResponse> Lock(LockRequest request, ServerCallContext context)
+    public async Task<LockResponse> Lock(LockRequest request, CallContext call)
     {
+        using var ended = longRunning.Begin(call);
+        var cancellationToken = ended.Token;
+        var caller = callers.Of(call);
+        var lease = await contenders.Lease(request.Lease, caller, cancellationToken);
+        var key = ContenderQueue.Key(request.Name, lease);
+
+        // A client that supplies its own lease may already hold the lock.
+        var isNew = request.Lease == 0;
         try
         {
-            using var ended = longRunning.Begin(context);
-            var cancellationToken = ended.Token;
-            var caller = callers.Of(context);
-            var lease = await contenders.Lease(request.Lease, caller, cancellationToken);
-            var key = ContenderQueue.Key(request.Name, lease);
-
-            // A client that supplies its own lease may already hold the lock.
-            var isNew = request.Lease == 0;
-            try
+            var entered = await contenders.Enter(request.Name, key, ByteString.Empty, lease, caller, cancellationToken);
+            isNew = true;
+            if (request.Lease == 0)
             {
-                var entered = await contenders.Enter(request.Name, key, ByteString.Empty, lease, caller, cancellationToken);
-                isNew = true;
-                if (request.Lease == 0)
-                {
-                    // No retry can share a lease that was granted for this call.
-                    cancellationToken.ThrowIfCancellationRequested();
-                }
+                // No retry can share a lease that was granted for this call.
+                cancellationToken.ThrowIfCancellationRequested();
+            }
 
-                return await Acquire(request.Name, key, entered, () => callers.Of(context), cancellationToken);
-            }
-            catch when (isNew)
-            {
-                // Remove the key, so that other clients do not wait for a caller that is gone.
-                await keyspace.DeleteRange(new DeleteRangeRequest { Key = key }, caller, CancellationToken.None);
-                throw;
-            }
+            return await Acquire(request.Name, key, entered, () => callers.Of(call), cancellationToken);
         }
-        catch (Exception exception)
+        catch when (isNew)
         {
-            throw await errors.Map(exception, context);
+            // Remove the key, so that other clients do not wait for a caller that is gone.
+            await keyspace.DeleteRange(new DeleteRangeRequest { Key = key }, caller, CancellationToken.None);
+            throw;
         }
     }
 
-    public override async Task<UnlockResponse> Unlock(UnlockRequest request, ServerCallContext context)
+    public async Task<UnlockResponse> Unlock(UnlockRequest request, CallContext call)
     {
         var own = new DeleteRangeRequest { Key = request.Key };
-        try
-        {
-            EtcdException.ThrowIf(RequestChecks.Check(own));
-            var deleted = await kv.DeleteRange(own, callers.Of(context), context.CancellationToken);
-            return new UnlockResponse { Header = deleted.Header };
-        }
-        catch (Exception exception)
-        {
-            throw await errors.Map(exception, context);
-        }
+        EtcdException.ThrowIf(RequestChecks.Check(own));
+        var deleted = await kv.DeleteRange(own, callers.Of(call), call.CancellationToken);
+        return new UnlockResponse { Header = deleted.Header };
     }
 
     private async Task<LockResponse> Acquire(ByteString name, ByteString key, TxnResponse entered, Func<Caller> findCaller, CancellationToken cancellationToken)
@@ -78,6 +64,6 @@ internal sealed class LockService(Callers callers, Keyspace keyspace, KvService 
         var own = await keyspace.Range(new RangeRequest { Key = key }, findCaller(), cancellationToken);
         return own.Kvs.Count > 0
             ? new LockResponse { Header = own.Header, Key = key }
-            : throw ConcurrencyErrors.Of("mutex: session is expired");
+            : throw CallErrors.Of(StatusCode.Unknown, "mutex: session is expired");
     }
 }

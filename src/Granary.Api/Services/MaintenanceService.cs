@@ -3,7 +3,7 @@ using Granary.Api.Health;
 using Granary.Api.Identity;
 using Granary.Api.Metrics;
 using Granary.Api.Routing;
-using Granary.Hosting.Configuration;
+using Granary.Grains.Maintenance;
 using Granary.Mvcc.Errors;
 using Granary.Protos;
 using Granary.Replication.Commits;
@@ -16,20 +16,25 @@ namespace Granary.Api.Services;
 
 /// <summary>The Maintenance service: member status, alarms, checksums and disk space.</summary>
 internal sealed class MaintenanceService(
-    Callers callers, Replica replica, ICommitLog log, ILeadership leadership, LeaderCalls leaders, LocalMember member, Members members, Alarms alarms, HealthProbe probe, SnapshotCall snapshots, CallErrors errors, ServerOptions options)
-    : Maintenance.MaintenanceBase, IDisposable
+    Callers callers,
+    Replica replica,
+    ICommitLog log,
+    ILeadership leadership,
+    LeaderCalls leaders,
+    LocalMember member,
+    IMembers members,
+    Alarms alarms,
+    HealthProbe probe,
+    ReplicaMaintenance maintenance,
+    SnapshotCall snapshots,
+    ApiOptions options)
 {
-    // Operations that scan the whole store run one at a time.
-    private readonly SemaphoreSlim _whole = new(1);
-
-    public void Dispose() => _whole.Dispose();
-
-    public override Task<StatusResponse> Status(StatusRequest request, ServerCallContext context)
+    public Task<StatusResponse> Status(StatusRequest request, CallContext call)
     {
-        CallErrors.Run(() => callers.User(context));
-        if (context.RequestHeaders.Get(ProductVersion.MetadataKey) is not null)
+        callers.User(call);
+        if (call.Metadata(ProductVersion.MetadataKey) is not null)
         {
-            context.ResponseTrailers.Add(ProductVersion.MetadataKey, ProductVersion.Granary);
+            call.AddTrailer(ProductVersion.MetadataKey, ProductVersion.Granary);
         }
 
         var state = replica.State;
@@ -55,7 +60,7 @@ internal sealed class MaintenanceService(
             status.Errors.Add(EtcdError.NoLeader.Text);
         }
 
-        status.Errors.AddRange(alarms.Up().Select(static alarm =>
+        status.Errors.AddRange(alarms.Active().Select(static alarm =>
             (alarm.MemberID == 0 ? "" : $"memberID:{alarm.MemberID} ") + $"alarm:{alarm.Alarm.ToString().ToUpperInvariant()} "));
         if ((probe.Failure ?? log.Shortage) is { } trouble)
         {
@@ -65,156 +70,88 @@ internal sealed class MaintenanceService(
         return Task.FromResult(status);
     }
 
-    public override async Task<AlarmResponse> Alarm(AlarmRequest request, ServerCallContext context)
+    public async Task<AlarmResponse> Alarm(AlarmRequest request, CallContext call)
     {
-        try
+        var caller = request.Action == AlarmRequest.Types.AlarmAction.Get ? callers.User(call) : callers.Admin(call);
+        await leaders.ConfirmLeadership(call.CancellationToken);
+        var response = new AlarmResponse();
+        switch (request.Action)
         {
-            var caller = request.Action == AlarmRequest.Types.AlarmAction.Get ? callers.User(context) : callers.Admin(context);
-            await leaders.ConfirmLeadership(context.CancellationToken);
-            var response = new AlarmResponse();
-            switch (request.Action)
-            {
-                case AlarmRequest.Types.AlarmAction.Get:
-                    response.Alarms.AddRange(alarms.Up(request.Alarm));
-                    break;
-                case AlarmRequest.Types.AlarmAction.Activate when request.Alarm != AlarmType.None:
-                    response.Alarms.Add(await alarms.Raise(request.MemberID, request.Alarm, caller));
-                    break;
-                case AlarmRequest.Types.AlarmAction.Deactivate when await alarms.Disarm(request.MemberID, request.Alarm, caller) is { } disarmed:
-                    response.Alarms.Add(disarmed);
-                    break;
-                case AlarmRequest.Types.AlarmAction.Activate or AlarmRequest.Types.AlarmAction.Deactivate:
-                    break;
-                default:
-                    throw new RpcException(new Status(StatusCode.InvalidArgument, "etcdserver: unknown alarm action"));
-            }
+            case AlarmRequest.Types.AlarmAction.Get:
+                response.Alarms.AddRange(alarms.Active(request.Alarm));
+                break;
+            case AlarmRequest.Types.AlarmAction.Activate when request.Alarm != AlarmType.None:
+                response.Alarms.Add(await alarms.Raise(request.MemberID, request.Alarm, caller));
+                break;
+            case AlarmRequest.Types.AlarmAction.Deactivate when await alarms.Disarm(request.MemberID, request.Alarm, caller) is { } disarmed:
+                response.Alarms.Add(disarmed);
+                break;
+            case AlarmRequest.Types.AlarmAction.Activate or AlarmRequest.Types.AlarmAction.Deactivate:
+                break;
+            default:
+                throw CallErrors.Of(StatusCode.InvalidArgument, "etcdserver: unknown alarm action");
+        }
 
-            response.Header = member.NewHeader();
-            return response;
-        }
-        catch (Exception exception)
-        {
-            throw await errors.Map(exception, context);
-        }
+        response.Header = member.NewHeader();
+        return response;
     }
 
     /// <summary>A checksum of this member's state as it is now.</summary>
-    public override async Task<HashResponse> Hash(HashRequest request, ServerCallContext context)
+    public async Task<HashResponse> Hash(HashRequest request, CallContext call)
     {
-        try
-        {
-            callers.Admin(context);
-            using var view = replica.View();
-            var hash = await Alone(() => StateHash.Of(view, view.Revision, context.CancellationToken), context.CancellationToken);
-            return new HashResponse { Header = member.Complete(new ResponseHeader { Revision = view.Revision }), Hash = hash };
-        }
-        catch (Exception exception)
-        {
-            throw await errors.Map(exception, context);
-        }
+        callers.Admin(call);
+        var (hash, revision, _) = await maintenance.Hash(0, call.CancellationToken);
+        return new HashResponse { Header = member.Complete(new ResponseHeader { Revision = revision }), Hash = hash };
     }
 
     /// <summary>A checksum of the key-values at a revision; 0 means the current one.</summary>
-    public override async Task<HashKVResponse> HashKV(HashKVRequest request, ServerCallContext context)
+    public async Task<HashKVResponse> HashKV(HashKVRequest request, CallContext call)
     {
-        try
+        callers.Admin(call);
+        var (hash, revision, state) = await maintenance.Hash(request.Revision, call.CancellationToken);
+        return new HashKVResponse
         {
-            callers.Admin(context);
-            using var view = replica.View();
-            var revision = request.Revision == 0 ? view.Revision : Math.Max(request.Revision, 1);
-            if (revision > view.Revision)
-            {
-                throw new EtcdException(EtcdError.FutureRevision);
-            }
-
-            if (revision < view.CompactedRevision)
-            {
-                throw new EtcdException(EtcdError.Compacted);
-            }
-
-            var hash = await Alone(() => StateHash.Of(view, revision, context.CancellationToken), context.CancellationToken);
-            return new HashKVResponse
-            {
-                Header = member.Complete(new ResponseHeader { Revision = view.Revision }),
-                Hash = hash,
-                CompactRevision = view.CompactedRevision,
-                HashRevision = revision,
-            };
-        }
-        catch (Exception exception)
-        {
-            throw await errors.Map(exception, context);
-        }
+            Header = member.Complete(new ResponseHeader { Revision = state.Revision }),
+            Hash = hash,
+            CompactRevision = state.CompactedRevision,
+            HashRevision = revision,
+        };
     }
 
     /// <summary>Reclaims the disk space of deleted and superseded data, concurrently with requests.</summary>
-    public override async Task<DefragmentResponse> Defragment(DefragmentRequest request, ServerCallContext context)
+    public async Task<DefragmentResponse> Defragment(DefragmentRequest request, CallContext call)
     {
-        try
-        {
-            callers.Admin(context);
-            await Alone(
-                () =>
-                {
-                    replica.Reclaim(Enum.GetValues<Family>());
-                    return true;
-                },
-                context.CancellationToken).WaitAsync(context.CancellationToken);
-            return new DefragmentResponse();
-        }
-        catch (Exception exception)
-        {
-            throw await errors.Map(exception, context);
-        }
+        callers.Admin(call);
+        await maintenance.Defragment(call.CancellationToken);
+        return new DefragmentResponse();
     }
 
-    public override Task Snapshot(SnapshotRequest request, IServerStreamWriter<SnapshotResponse> responseStream, ServerCallContext context) =>
-        snapshots.Run(responseStream.Metered(context), context);
+    public Task Snapshot(SnapshotRequest request, IResponseStream<SnapshotResponse> responses, CallContext call) =>
+        snapshots.Run(responses, call);
 
     /// <summary>Transfers leadership to another member, after this one has finished the writes in flight.</summary>
-    public override async Task<MoveLeaderResponse> MoveLeader(MoveLeaderRequest request, ServerCallContext context)
+    public async Task<MoveLeaderResponse> MoveLeader(MoveLeaderRequest request, CallContext call)
     {
-        try
+        callers.Admin(call);
+        EtcdException.ThrowIf(leadership.Leader.IsOwn ? null : EtcdError.NotLeader);
+        if (request.TargetID != member.Id)
         {
-            callers.Admin(context);
-            EtcdException.ThrowIf(leadership.Leader.IsOwn ? null : EtcdError.NotLeader);
-            if (request.TargetID != member.Id)
-            {
-                EtcdException.ThrowIf(await members.CanLead(request.TargetID, context.CancellationToken) ? null : EtcdError.Timeout);
-                await ((SharedLog)log).TransferLeadership(request.TargetID, context.CancellationToken);
-            }
+            await members.TransferLeadership(request.TargetID, call.CancellationToken);
+        }
 
-            return new MoveLeaderResponse();
-        }
-        catch (Exception exception)
-        {
-            throw await errors.Map(exception, context);
-        }
+        return new MoveLeaderResponse();
     }
 
     /// <summary>There is no older version of this server that could read what it writes.</summary>
-    public override Task<DowngradeResponse> Downgrade(DowngradeRequest request, ServerCallContext context)
+    public Task<DowngradeResponse> Downgrade(DowngradeRequest request, CallContext call)
     {
-        CallErrors.Run(() => callers.Admin(context));
-        throw CallErrors.Of(request.Action switch
+        callers.Admin(call);
+        throw new EtcdException(request.Action switch
         {
             DowngradeRequest.Types.DowngradeAction.Cancel => EtcdError.NoInflightDowngrade,
             not (DowngradeRequest.Types.DowngradeAction.Validate or DowngradeRequest.Types.DowngradeAction.Enable) => EtcdError.UnknownMethod,
             _ => IsVersion(request.Version) ? EtcdError.InvalidDowngradeTargetVersion : EtcdError.WrongDowngradeVersionFormat,
         });
-    }
-
-    private async Task<T> Alone<T>(Func<T> work, CancellationToken cancellationToken)
-    {
-        await _whole.WaitAsync(cancellationToken);
-        try
-        {
-            return await Task.Run(work, cancellationToken);
-        }
-        finally
-        {
-            _whole.Release();
-        }
     }
 
     // Two or three numbers.

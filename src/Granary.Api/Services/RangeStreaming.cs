@@ -1,6 +1,6 @@
 using Google.Protobuf;
+using Granary.Api.Calls;
 using Granary.Api.Routing;
-using Granary.Hosting.Configuration;
 using Granary.Mvcc.Auth;
 using Granary.Mvcc.Keys;
 using Granary.Protos;
@@ -12,11 +12,11 @@ namespace Granary.Api.Services;
 /// Serves one RangeStream call in chunks at one revision, sized by bytes. The first chunk is small, so that the first key-value arrives quickly.
 /// Only the last chunk has the fields header, count and more.
 /// </summary>
-internal sealed class RangeStreaming(GrainRouter router, LocalMember member, ServerOptions options)
+internal sealed class RangeStreaming(GrainRouter router, LocalMember member, ApiOptions options)
 {
     private const int FirstChunkKeyValues = 10;
 
-    public async Task Run(RangeRequest request, Caller caller, IServerStreamWriter<RangeStreamResponse> target, CancellationToken cancellationToken)
+    public async Task Run(RangeRequest request, Caller caller, IResponseStream<RangeStreamResponse> target, CancellationToken cancellationToken)
     {
         if (request.CountOnly)
         {
@@ -56,7 +56,7 @@ internal sealed class RangeStreaming(GrainRouter router, LocalMember member, Ser
 
             from = KeyRange.Successor(part.Kvs[^1].Key);
             keyValues = NextChunkKeyValues(keyValues, part.CalculateSize());
-            await target.WriteAsync(new RangeStreamResponse { RangeResponse = part }, cancellationToken);
+            await target.Write(new RangeStreamResponse { RangeResponse = part }, flush: true, cancellationToken);
         }
     }
 
@@ -76,9 +76,9 @@ internal sealed class RangeStreaming(GrainRouter router, LocalMember member, Ser
         return (await Count(rest, caller, cancellationToken)).Count;
     }
 
-    private Task Send(IServerStreamWriter<RangeStreamResponse> target, RangeResponse part, long revision, CancellationToken cancellationToken)
+    private Task Send(IResponseStream<RangeStreamResponse> target, RangeResponse part, long revision, CancellationToken cancellationToken)
     {
         part.Header = member.Complete(new ResponseHeader { Revision = revision });
-        return target.WriteAsync(new RangeStreamResponse { RangeResponse = part }, cancellationToken);
+        return target.Write(new RangeStreamResponse { RangeResponse = part }, flush: true, cancellationToken);
     }
 }

@@ -4,7 +4,6 @@ using Google.Protobuf;
 using Granary.Api.Calls;
 using Granary.Api.Identity;
 using Granary.Api.Routing;
-using Granary.Hosting.Configuration;
 using Granary.Protos;
 using Granary.Storage.Replicas;
 using Granary.Storage.Snapshots;
@@ -17,7 +16,7 @@ namespace Granary.Api.Services;
 /// because that takes memory. It is then sent at the client's pace, and the call holds only temporary files.
 /// </summary>
 internal sealed class SnapshotCall(
-    Callers callers, Replica replica, LocalMember member, TemporarySpace space, ServerOptions options, LongRunningCalls longRunning, CallErrors errors) : IDisposable
+    Callers callers, Replica replica, LocalMember member, TemporarySpace space, ApiOptions options, LongRunningCalls longRunning) : IDisposable
 {
     private const int BlobBytes = 64 << 10;
 
@@ -26,19 +25,12 @@ internal sealed class SnapshotCall(
 
     private readonly SemaphoreSlim _gathering = new(1);
 
-    public async Task Run(IServerStreamWriter<SnapshotResponse> target, ServerCallContext context)
+    public async Task Run(IResponseStream<SnapshotResponse> target, CallContext call)
     {
-        using var ends = longRunning.Begin(context);
-        try
-        {
-            callers.Admin(context);
-            using var export = await Gather(ends.Token);
-            await Send(export, target, ends.Token);
-        }
-        catch (Exception exception)
-        {
-            throw await errors.Map(exception, context);
-        }
+        using var ends = longRunning.Begin(call);
+        callers.Admin(call);
+        using var export = await Gather(ends.Token);
+        await Send(export, target, ends.Token);
     }
 
     public void Dispose() => _gathering.Dispose();
@@ -59,8 +51,7 @@ internal sealed class SnapshotCall(
         }
         catch (IOException exception)
         {
-            throw new RpcException(new Status(
-                StatusCode.ResourceExhausted, $"a snapshot needs disk space for a temporary file as large as itself: {exception.Message}"));
+            throw CallErrors.Of(StatusCode.ResourceExhausted, $"a snapshot needs disk space for a temporary file as large as itself: {exception.Message}");
         }
         finally
         {
@@ -68,7 +59,7 @@ internal sealed class SnapshotCall(
         }
     }
 
-    private static async Task Send(SnapshotExport export, IServerStreamWriter<SnapshotResponse> target, CancellationToken cancellationToken)
+    private static async Task Send(SnapshotExport export, IResponseStream<SnapshotResponse> target, CancellationToken cancellationToken)
     {
         using var hash = IncrementalHash.CreateHash(HashAlgorithmName.SHA256);
         var full = Channel.CreateBounded<ArraySegment<byte>>(Buffers);
@@ -100,13 +91,14 @@ internal sealed class SnapshotCall(
         await Send(hash.GetHashAndReset(), 0);
 
         // When this completes, the message has been sent or copied, so the blob's buffer can be reused.
-        Task Send(ReadOnlyMemory<byte> blob, long remaining) => target.WriteAsync(
+        Task Send(ReadOnlyMemory<byte> blob, long remaining) => target.Write(
             new SnapshotResponse
             {
                 RemainingBytes = (ulong)remaining,
                 Blob = UnsafeByteOperations.UnsafeWrap(blob),
                 Version = ProductVersion.EtcdStorage,
             },
+            flush: true,
             cancellationToken);
     }
 

@@ -1,8 +1,8 @@
 using System.Diagnostics;
+using Granary.Api.Calls;
 using Granary.Api.Routing;
 using Granary.Grains.Tracing;
 using Granary.Grains.Watches;
-using Granary.Hosting.Configuration;
 using Granary.Mvcc.Auth;
 using Granary.Mvcc.Errors;
 using Granary.Protos;
@@ -12,11 +12,8 @@ namespace Granary.Api.Services;
 
 /// <summary>One Watch RPC: passes its requests to the hub, writes the responses from its send buffer, and runs the progress timer.</summary>
 internal sealed class WatchCall(
-    long stream, Func<Caller> findCaller, WatchSendBuffer sendBuffer, IWatchHubGrain hub, LocalMember member, ServerOptions options, TimeProvider time)
+    long stream, Func<Caller> findCaller, WatchSendBuffer sendBuffer, IWatchHubGrain hub, LocalMember member, ApiOptions options, TimeProvider time)
 {
-    private static readonly WriteOptions Flushed = new();
-    private static readonly WriteOptions Unflushed = new(WriteFlags.BufferHint);
-
     // The number of bytes after which the transport is flushed even if more responses are queued.
     private const int FlushBytes = 32 << 10;
 
@@ -27,7 +24,7 @@ internal sealed class WatchCall(
 
     /// <summary>Runs until the client disconnects, the send buffer fails, or <paramref name="ended"/> is canceled.</summary>
     public async Task Run(
-        IAsyncStreamReader<WatchRequest> requests, IServerStreamWriter<WatchResponse> responses, CancellationTokenSource ended)
+        IRequestStream<WatchRequest> requests, IResponseStream<WatchResponse> responses, CancellationTokenSource ended)
     {
         var receiving = Receive(requests, ended.Token);
         var sending = Send(responses, ended.Token);
@@ -48,7 +45,7 @@ internal sealed class WatchCall(
         }
     }
 
-    private async Task Receive(IAsyncStreamReader<WatchRequest> requests, CancellationToken cancellationToken)
+    private async Task Receive(IRequestStream<WatchRequest> requests, CancellationToken cancellationToken)
     {
         while (await requests.MoveNext(cancellationToken))
         {
@@ -96,7 +93,7 @@ internal sealed class WatchCall(
         }
     }
 
-    private async Task Send(IServerStreamWriter<WatchResponse> responses, CancellationToken cancellationToken)
+    private async Task Send(IResponseStream<WatchResponse> responses, CancellationToken cancellationToken)
     {
         while (true)
         {
@@ -113,16 +110,16 @@ internal sealed class WatchCall(
                     unflushedBytes = 0;
                 }
 
-                if (outgoing.MayFragment && outgoing.Response.CalculateSize() >= RequestSize.MaxMessageBytes(options))
+                if (outgoing.MayFragment && outgoing.Response.CalculateSize() >= options.MaxMessageBytes)
                 {
-                    foreach (var fragment in WatchFragments.Of(outgoing.Response, RequestSize.MaxMessageBytes(options)))
+                    foreach (var fragment in WatchFragments.Of(outgoing.Response, options.MaxMessageBytes))
                     {
-                        await Write(responses, fragment, Flushed, cancellationToken);
+                        await responses.Write(fragment, flush: true, cancellationToken);
                     }
                 }
                 else
                 {
-                    await Write(responses, outgoing.Response, isFlushed ? Flushed : Unflushed, cancellationToken);
+                    await responses.Write(outgoing.Response, isFlushed, cancellationToken);
                 }
 
                 if (hasSpaceAgain)
@@ -131,13 +128,6 @@ internal sealed class WatchCall(
                 }
             }
         }
-    }
-
-    private static Task Write(
-        IServerStreamWriter<WatchResponse> responses, WatchResponse response, WriteOptions writeOptions, CancellationToken cancellationToken)
-    {
-        responses.WriteOptions = writeOptions;
-        return responses.WriteAsync(response, cancellationToken);
     }
 
     /// <summary>Starts a delivery span in the trace of its commit, linked to it; null if the commit is not sampled.</summary>

@@ -3,39 +3,33 @@ using Granary.Api.Identity;
 using Granary.Api.Metrics;
 using Granary.Api.Pipeline;
 using Granary.Api.Routing;
-using Granary.Hosting.Configuration;
 using Granary.Mvcc.Errors;
 using Granary.Protos;
 using Grpc.Core;
 
 namespace Granary.Api.Services;
 
-/// <summary>The Watch service: every rpc is a stream of watchers at this silo's hub.</summary>
+/// <summary>The Watch service: each call is a stream of watchers at this silo's hub.</summary>
 internal sealed class WatchService(
     Callers callers,
     Watches watches,
     LocalMember member,
     LongRunningCalls longRunning,
-    CallErrors errors,
-    ServerOptions options,
-    TimeProvider time) : Watch.WatchBase
+    ApiOptions options,
+    TimeProvider time)
 {
-    public override async Task Watch(
-        IAsyncStreamReader<WatchRequest> requestStream, IServerStreamWriter<WatchResponse> responseStream, ServerCallContext context)
+    public async Task Watch(
+        IRequestStream<WatchRequest> requests, IResponseStream<WatchResponse> responses, CallContext call)
     {
-        var (stream, sendBuffer) = watches.Open(context.RequestHeaders.GetValue(RequiredLeader.Header) == RequiredLeader.Value);
+        var (stream, sendBuffer) = watches.Open(call.RequiresLeader);
         try
         {
-            using var ended = longRunning.Begin(context);
-            await new WatchCall(stream, () => callers.Of(context), sendBuffer, watches.Hub, member, options, time).Run(requestStream.Metered(context), responseStream.Metered(context), ended);
+            using var ended = longRunning.Begin(call);
+            await new WatchCall(stream, () => callers.Of(call), sendBuffer, watches.Hub, member, options, time).Run(requests, responses, ended);
         }
-        catch (Exception exception) when (CallErrors.IsDeparture(exception, context))
+        catch (OperationCanceledException exception) when ((exception is CallerDisconnectedException || call.CancellationToken.IsCancellationRequested) && !call.IsPastDeadline)
         {
-            throw CallErrors.Of(EtcdError.WatchCanceled);
-        }
-        catch (Exception exception)
-        {
-            throw await errors.Map(exception, context);
+            throw new EtcdException(EtcdError.WatchCanceled);
         }
         finally
         {

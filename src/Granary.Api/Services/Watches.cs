@@ -1,5 +1,4 @@
 using Granary.Grains.Watches;
-using Granary.Hosting.Configuration;
 using Granary.Mvcc.Auth;
 using Granary.Protos;
 using Orleans.Runtime;
@@ -7,7 +6,7 @@ using Orleans.Runtime;
 namespace Granary.Api.Services;
 
 /// <summary>This silo's watch hub, and streams of watchers at it.</summary>
-internal sealed class Watches(IGrainFactory grains, ILocalSiloDetails silo, WatchStreams streams, ServerOptions options)
+internal sealed class Watches(IGrainFactory grains, ILocalSiloDetails silo, WatchStreams streams, ApiOptions options)
 {
     public IWatchHubGrain Hub { get; } = grains.GetGrain<IWatchHubGrain>(silo.SiloAddress.ToParsableString());
 

@@ -1,13 +1,14 @@
 using System.Globalization;
 using System.Text.Json;
 using Google.Protobuf;
+using Granary.Api;
+using Granary.Api.Calls;
 using Granary.Api.Identity;
+using Granary.Api.Pipeline;
 using Granary.Api.Routing;
 using Granary.Api.Services;
 using Granary.Gateway;
 using Granary.Gateway.Json;
-using Granary.Hosting.Configuration;
-using Granary.Hosting.GrpcTransport;
 using Granary.Mvcc.Auth;
 using Granary.Mvcc.Errors;
 using Granary.Mvcc.Evaluation;
@@ -21,7 +22,7 @@ namespace Granary.WebConsole;
 /// Lists the direct children of a prefix for the console's tree: keys, and folders of keys that continue after a separator. It skips the content of folders and
 /// counts nothing. A gateway response always includes the key count, which is slow if it is not cached.
 /// </summary>
-internal sealed class ChildrenEndpoint(GrainRouter router, LeaderCalls leaders, Callers callers, RefusedRequests refused, ServerOptions options)
+internal sealed class ChildrenEndpoint(GrainRouter router, LeaderCalls leaders, Callers callers, ConsoleCalls calls, ApiOptions options)
 {
     /// <summary>Below /console/.</summary>
     public const string Path = "children";
@@ -48,27 +49,28 @@ internal sealed class ChildrenEndpoint(GrainRouter router, LeaderCalls leaders, 
         }
 
         context.Response.Headers.CacheControl = "no-store";
-        RangeRequest? request = null;
         try
         {
-            var json = await new JsonObjectReader(context.Request.BodyReader, 2 * RequestSize.MaxMessageBytes(options)).Next(context.RequestAborted);
-            request = (RangeRequest)JsonMessageReader.Read(json ?? "{}"u8, RangeRequest.Descriptor);
-            EtcdException.ThrowIf(RequestChecks.CheckStream(request));
+            var json = await new JsonObjectReader(context.Request.BodyReader, 2 * options.MaxMessageBytes).Next(context.RequestAborted);
+            var request = (RangeRequest)JsonMessageReader.Read(json ?? "{}"u8, RangeRequest.Descriptor);
             request.KeysOnly = true;
             var level = Level.Of(context.Request.Query);
-            EtcdException.ThrowIf(leaders.IsLearner ? EtcdError.NotSupportedForLearner : null);
-            await leaders.ConfirmLeadership(context.RequestAborted);
-            var entries = await Find(request, level, callers.Of(context.Request.Headers), context.RequestAborted);
-            await Write(context, request, entries);
-        }
-        catch (EtcdException exception)
-        {
-            await refused.Respond(context, exception, request);
+            if (await calls.Run(context, request, MethodRules.None, call => List(request, level, call)) is { } entries)
+            {
+                await Write(context, request, entries);
+            }
         }
         catch (Exception exception) when (exception is MalformedJsonException or MessageTooLargeException or FormatException)
         {
             await GatewayErrors.Write(context.Response, StatusCode.InvalidArgument, exception.Message);
         }
+    }
+
+    private async ValueTask<List<ByteString>> List(RangeRequest request, Level level, CallContext call)
+    {
+        EtcdException.ThrowIf(RequestChecks.CheckStream(request));
+        await leaders.ConfirmLeadership(call.CancellationToken);
+        return await Find(request, level, callers.Of(call), call.CancellationToken);
     }
 
     /// <summary>The entries of a range, with one more than are wanted if there is one. The request gets the revision that they are of.</summary>
@@ -94,7 +96,7 @@ internal sealed class ChildrenEndpoint(GrainRouter router, LeaderCalls leaders, 
                     entries.Add(folder);
 
                     // A single-key request has nothing after that key.
-                    from = request.RangeEnd.IsEmpty ? null : Behind(folder);
+                    from = request.RangeEnd.IsEmpty ? null : EndOf(folder);
                     ahead = 1;
                     break;
                 }
@@ -113,8 +115,8 @@ internal sealed class ChildrenEndpoint(GrainRouter router, LeaderCalls leaders, 
         return entries;
     }
 
-    // The first key that does not begin with these bytes and sorts behind those that do, or null if there can be none.
-    private static ByteString? Behind(ByteString prefix)
+    // The first key that does not begin with these bytes and sorts after those that do, or null if there can be none.
+    private static ByteString? EndOf(ByteString prefix)
     {
         var end = Client.KeyRange.Prefix(prefix.Memory).End;
         return end.Span is [0] ? null : ByteString.CopyFrom(end.Span);

@@ -1,6 +1,5 @@
 using Granary.Api;
 using Granary.Gateway;
-using Granary.Hosting.Configuration;
 using Granary.WebConsole.GrainDashboard;
 using Microsoft.Net.Http.Headers;
 
@@ -35,13 +34,13 @@ internal sealed class ConsoleEndpoint
     /// <param name="history">The last hour, where it is kept.</param>
     /// <param name="children">The folders of the tree, where there is one.</param>
     /// <param name="dashboard">Orleans' dashboard, where it is on.</param>
-    public ConsoleEndpoint(ServerOptions options, HistoryEndpoint? history, ChildrenEndpoint? children, GrainDashboardEndpoint? dashboard)
+    public ConsoleEndpoint(ConsoleOptions options, HistoryEndpoint? history = null, ChildrenEndpoint? children = null, GrainDashboardEndpoint? dashboard = null)
     {
         _dashboard = dashboard;
         _history = history;
         _children = children;
-        _settings = $$"""{"readOnly":{{Json(options.ConsoleReadOnly)}},"version":"{{ProductVersion.Granary}}","grainDashboard":{{Json(dashboard is not null)}}}""";
-        _missing = !options.EnableGrpcGateway ? "The console needs the JSON gateway, which is disabled: start the server without --enable-grpc-gateway=false."
+        _settings = $$"""{"readOnly":{{Json(options.IsReadOnly)}},"version":"{{ProductVersion.Granary}}","grainDashboard":{{Json(dashboard is not null)}}}""";
+        _missing = !options.HasGateway ? "The console needs the JSON gateway, which is disabled: start the server without --enable-grpc-gateway=false."
             : !_files.ContainsKey(Index) ? "This server was built without the console. Install Node.js (20.19, 22.12 or newer) and npm where it is built, and build it again."
             : null;
     }

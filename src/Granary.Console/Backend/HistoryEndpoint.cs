@@ -7,7 +7,7 @@ using Granary.Mvcc.Errors;
 namespace Granary.WebConsole;
 
 /// <summary>Serves the statistics of the last hour as JSON. With authentication enabled, it requires the root role.</summary>
-internal sealed class HistoryEndpoint(History history, RangeRates ranges, Callers callers, RefusedRequests refused)
+internal sealed class HistoryEndpoint(History history, RangeRates ranges, ConsoleCalls calls)
 {
     /// <summary>Below /console/.</summary>
     public const string Path = "history";
@@ -25,13 +25,8 @@ internal sealed class HistoryEndpoint(History history, RangeRates ranges, Caller
         }
 
         context.Response.Headers.CacheControl = "no-store";
-        try
+        if (await calls.RequireAdmin(context) is null)
         {
-            callers.Admin(context.Request.Headers);
-        }
-        catch (EtcdException exception)
-        {
-            await refused.Respond(context, exception);
             return;
         }
 

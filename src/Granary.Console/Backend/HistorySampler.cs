@@ -36,7 +36,7 @@ internal sealed partial class HistorySampler : BackgroundService
         _logger = logger;
         var read = rpcs.Find(Kv + "Range")!;
         RpcMethodMetrics[] writes = [.. Writes.Select(path => rpcs.Find(path)!)];
-        _rates = [new(() => read.Calls), new(() => writes.Sum(static write => write.Calls)), new(() => Interlocked.Read(ref _events))];
+        _rates = [new(() => read.Started), new(() => writes.Sum(static write => write.Started)), new(() => Interlocked.Read(ref _events))];
         _windows = [new(read.Measure()), new([.. writes.Select(static write => write.Measure())]), new(_commits), new(_flushes)];
         _listener.InstrumentPublished = (instrument, listener) =>
         {

@@ -13,6 +13,9 @@ namespace Granary.Gateway.Json;
 /// </summary>
 internal static class JsonMessageReader
 {
+    // Protobuf's parser, which reads a request that is forwarded to the leader, accepts 100 levels of messages. A nested txn takes two of those, and three in JSON.
+    private const int MaxMessageDepth = 150;
+
     private static readonly JsonReaderOptions Options = new() { MaxDepth = 512 };
 
     private static readonly ConcurrentDictionary<MessageDescriptor, Dictionary<string, FieldDescriptor>> FieldsByName = new();
@@ -129,6 +132,8 @@ internal static class JsonMessageReader
     {
         switch (field.FieldType)
         {
+            case FieldType.Message when reader.CurrentDepth > MaxMessageDepth:
+                throw MalformedJsonException.At(json, reader.TokenStartIndex, "exceeded max depth");
             case FieldType.Message when reader.TokenType == JsonTokenType.StartObject:
                 var message = field.MessageType.Parser.ParseFrom([]);
                 ReadMessage(json, ref reader, message);

@@ -1,7 +1,9 @@
 using System.Net;
+using Granary.Api;
 using Granary.Api.Identity;
 using Granary.Grains.Hosting;
 using Granary.Hosting.Data;
+using Granary.Replication.Engines;
 using Granary.Replication.Postgres;
 using Granary.Storage.Stores.Rocks;
 using Microsoft.Extensions.Logging;
@@ -20,8 +22,10 @@ internal sealed record ServerOptions
     /// <summary>Where the log is with <see cref="Engine.Postgres"/>.</summary>
     public PostgresOptions Postgres { get; init; } = new() { ConnectionString = "" };
 
-    /// <summary>The timeout for a write to a shared log; null if this process has its own log.</summary>
-    public TimeSpan? WriteTimeout => Engine == Engine.Postgres ? Postgres.RequestTimeout : null;
+    /// <summary>Whether the engine replicates the log among several members.</summary>
+    public bool IsCluster => Engine == Engine.Postgres;
+
+    public ClusterTimes Times { get; init; } = new();
 
     public IReadOnlyList<ListenUrl> ListenClientUrls { get; init; } = [ListenUrl.Default];
 
@@ -168,4 +172,23 @@ internal sealed record ServerOptions
     public TracingOptions? Tracing { get; init; }
 
     public string EffectiveDataDirectory => DataDirectory ?? Name + ".granary";
+
+    /// <summary>The settings of the request pipeline and the services.</summary>
+    public ApiOptions Api => new()
+    {
+        Name = Name,
+        AdvertisedPeerUrls = AdvertisedPeerUrls,
+        AdvertiseClientUrls = AdvertiseClientUrls,
+        WriteTimeout = IsCluster ? Times.RequestTimeout : null,
+        MaxRequestBytes = MaxRequestBytes,
+        MaxTxnOps = MaxTxnOps,
+        QuotaBackendBytes = QuotaBackendBytes,
+        MaxLearners = MaxLearners,
+        WatchProgressNotifyInterval = WatchProgressNotifyInterval,
+        WatchStreamBufferBytes = WatchStreamBufferBytes,
+        WarningApplyDuration = WarningApplyDuration,
+        WarningUnaryRequestDuration = WarningUnaryRequestDuration,
+        ExtensiveMetrics = ExtensiveMetrics,
+        BcryptCost = BcryptCost,
+    };
 }

@@ -5,9 +5,6 @@ namespace Granary.Hosting.GrpcTransport;
 /// <summary>Enforces a call's deadline. The client is notified immediately, however long the service takes to observe its token.</summary>
 internal sealed class CallDeadline : IDisposable
 {
-    /// <summary>A timer takes no more than 49 days.</summary>
-    public static readonly TimeSpan MaxTimeout = TimeSpan.FromDays(49);
-
     // The gRPC library's message, so that both paths respond alike.
     private const string Exceeded = "Deadline Exceeded";
 
@@ -16,16 +13,16 @@ internal sealed class CallDeadline : IDisposable
 
     private readonly Lock _gate = new();
     private readonly HttpContext _http;
-    private readonly CancellationTokenSource _over;
+    private readonly CancellationTokenSource _ended;
     private readonly ITimer _timer;
     private bool _isStopped;
 
     /// <param name="http">The call.</param>
-    /// <param name="timeout">From now; at most <see cref="MaxTimeout"/>.</param>
+    /// <param name="timeout">From now; at most <see cref="Gateway.GrpcTimeout.MaxTimeout"/>.</param>
     public CallDeadline(HttpContext http, TimeSpan timeout)
     {
         _http = http;
-        _over = CancellationTokenSource.CreateLinkedTokenSource(http.RequestAborted);
+        _ended = CancellationTokenSource.CreateLinkedTokenSource(http.RequestAborted);
         Time = DateTime.UtcNow + timeout;
         _timer = TimeProvider.System.CreateTimer(static deadline => ((CallDeadline)deadline!).OnTimer(), this, timeout + Grace, Timeout.InfiniteTimeSpan);
     }
@@ -34,7 +31,7 @@ internal sealed class CallDeadline : IDisposable
     public DateTime Time { get; }
 
     /// <summary>Canceled when the deadline passes or the client disconnects.</summary>
-    public CancellationToken Token => _over.Token;
+    public CancellationToken Token => _ended.Token;
 
     /// <summary>The task that ends the call; null before the deadline. The request must stay open until it completes.</summary>
     public Task? Expiry { get; private set; }
@@ -61,7 +58,7 @@ internal sealed class CallDeadline : IDisposable
     {
         TryStop();
         _timer.Dispose();
-        _over.Dispose();
+        _ended.Dispose();
     }
 
     private void OnTimer()
@@ -82,7 +79,7 @@ internal sealed class CallDeadline : IDisposable
         }
         finally
         {
-            await _over.CancelAsync();
+            await _ended.CancelAsync();
         }
     }
 }

@@ -1,5 +1,6 @@
 using System.Globalization;
 using System.Text;
+using Granary.Mvcc.Errors;
 using Grpc.Core;
 using Microsoft.AspNetCore.Http.Features;
 
@@ -29,6 +30,19 @@ internal static class CallStatus
         var place = PlaceIn(context);
         place.GrpcStatus = TextOf(code);
         place.GrpcMessage = PercentEncode(message);
+    }
+
+    /// <summary>Sends the response headers if a write may have been committed. A client may retry a call until it has received headers.</summary>
+    public static async Task PreventRetry(EtcdException failure, Func<Task> sendHeaders)
+    {
+        try
+        {
+            await (failure.OutcomeUnknown ? sendHeaders() : Task.CompletedTask);
+        }
+        catch (Exception exception) when (exception is InvalidOperationException or OperationCanceledException or IOException)
+        {
+            // The headers have already been sent, or the client has disconnected.
+        }
     }
 
     public static string TextOf(StatusCode code) => ((int)code).ToString(CultureInfo.InvariantCulture);

@@ -6,7 +6,7 @@ using Microsoft.AspNetCore.Http.Features;
 
 namespace Granary.Hosting.GrpcTransport;
 
-/// <summary>A response body that is buffered until <see cref="Send"/> transmits it at the client's pace.</summary>
+/// <summary>A response body that is buffered until <see cref="Send(HttpContext)"/> transmits it at the client's pace.</summary>
 /// <param name="inner">The body that the client gets.</param>
 /// <param name="reservation">The response's reservation. Its encoded key-values, if any, are appended to the message that the library
 /// writes.</param>
@@ -56,7 +56,7 @@ internal sealed class HeldBody(IHttpResponseBodyFeature inner, ResponseReservati
         foreach (var chunk in chunks.Take())
         {
             var sending = inner.Writer.WriteAsync(chunk, context.RequestAborted).AsTask();
-            await LargeResponses.GetsOn(sending, context);
+            await LargeResponses.WaitForChunk(sending, context);
             if ((await sending).IsCompleted)
             {
                 return false;

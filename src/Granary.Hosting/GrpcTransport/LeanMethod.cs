@@ -3,7 +3,9 @@ using System.Diagnostics;
 using System.IO.Pipelines;
 using Google.Protobuf;
 using Granary.Api.Calls;
+using Granary.Api.Pipeline;
 using Granary.Gateway;
+using Granary.Mvcc.Errors;
 using Grpc.Core;
 
 namespace Granary.Hosting.GrpcTransport;
@@ -12,14 +14,10 @@ namespace Granary.Hosting.GrpcTransport;
 /// Serves the ordinary calls of one unary method without the gRPC library: one small, uncompressed, well-formed message. Every other call goes to the library
 /// with its body unread, so only the library reports malformed requests.
 /// </summary>
-/// <param name="parser">The request parser.</param>
-/// <param name="serve">The service's method.</param>
-/// <param name="errors">Maps the method's exceptions to statuses.</param>
-/// <param name="library">Serves the same method by the library.</param>
-internal sealed class LeanMethod<TRequest, TResponse>(
-    MessageParser<TRequest> parser, UnaryServerMethod<TRequest, TResponse> serve, CallErrors errors, RequestDelegate library)
-    where TRequest : class, IMessage<TRequest>
-    where TResponse : class, IMessage
+/// <param name="method">The method.</param>
+/// <param name="pipeline">Serves the call.</param>
+/// <param name="library">Serves the same method through the library.</param>
+internal sealed class LeanMethod(RpcMethod method, RequestPipeline pipeline, RequestDelegate library)
 {
     // Far below any request size limit. A larger request gains nothing from this path.
     private const int MaxMessageBytes = 64 << 10;
@@ -36,7 +34,7 @@ internal sealed class LeanMethod<TRequest, TResponse>(
         return HttpProtocol.IsHttp2(request.Protocol)
             && headers.ContentType is [CallStatus.ContentType]
             && headers.GrpcEncoding.Count == 0
-            && (limit.Count == 0 || (GrpcTimeout.TryParse(limit, out timeout) && timeout > TimeSpan.Zero && timeout <= CallDeadline.MaxTimeout));
+            && (limit.Count == 0 || (GrpcTimeout.TryParse(limit, out timeout) && timeout > TimeSpan.Zero && timeout <= GrpcTimeout.MaxTimeout));
     }
 
     // True until the frame header has arrived and shows otherwise.
@@ -47,22 +45,23 @@ internal sealed class LeanMethod<TRequest, TResponse>(
     private static void Tag(HttpContext http, StatusCode code) =>
         Activity.Current?.AddTag("grpc.method", http.Request.Path.Value).AddTag("grpc.status_code", CallStatus.TextOf(code));
 
+    private static Task SendHeaders(HttpContext http)
+    {
+        http.Response.ContentType = CallStatus.ContentType;
+        return http.Response.BodyWriter.FlushAsync().AsTask();
+    }
+
+    private static Task PreventRetry(HttpContext http, EtcdException failure, CallDeadline? deadline) =>
+        CallStatus.PreventRetry(failure, () => deadline?.UnlessExpired(() => SendHeaders(http)) ?? SendHeaders(http));
+
     private async Task Serve(HttpContext http, TimeSpan timeout)
     {
         using var deadline = timeout == default ? null : new CallDeadline(http, timeout);
-        var call = new LeanCall(http, deadline);
-        TResponse? response = null;
-        RpcException? error = null;
-        if (await Read(http.Request.BodyReader, deadline?.Token ?? default) is { } request)
+        var call = new GrpcCall(method.Path, http, deadline?.Time ?? DateTime.MaxValue, deadline?.Token ?? http.RequestAborted);
+        var (response, failure) = await Read(http.Request.BodyReader, deadline?.Token ?? default) is { } request ? await pipeline.Unary(method, request, call) : default;
+        if (failure is not null)
         {
-            try
-            {
-                response = await serve(request, call);
-            }
-            catch (Exception exception)
-            {
-                error = await errors.Map(exception, call);
-            }
+            await PreventRetry(http, failure, deadline);
         }
 
         if (deadline?.TryStop() is false)
@@ -73,15 +72,17 @@ internal sealed class LeanMethod<TRequest, TResponse>(
         else if (response is not null)
         {
             Tag(http, StatusCode.OK);
+            call.BufferIfLarge();
             http.Response.ContentType = CallStatus.ContentType;
             await http.Response.StartAsync();
             GrpcFrames.Write(http.Response.BodyWriter, response);
             CallStatus.PlaceIn(http).GrpcStatus = CallStatus.Ok;
+            await (call.Body?.Send(http) ?? Task.CompletedTask);
         }
-        else if (error is not null)
+        else if (failure is not null)
         {
-            Tag(http, error.StatusCode);
-            CallStatus.Write(http, error.StatusCode, error.Status.Detail);
+            Tag(http, failure.Error.Code);
+            CallStatus.Write(http, failure.Error.Code, failure.Error.Text);
         }
         else
         {
@@ -90,7 +91,7 @@ internal sealed class LeanMethod<TRequest, TResponse>(
     }
 
     /// <summary>Takes the request out of the body. Null, and nothing taken, unless the body is one ordinary message and no more.</summary>
-    private async ValueTask<TRequest?> Read(PipeReader body, CancellationToken cancellationToken)
+    private async ValueTask<IMessage?> Read(PipeReader body, CancellationToken cancellationToken)
     {
         try
         {
@@ -122,11 +123,11 @@ internal sealed class LeanMethod<TRequest, TResponse>(
         }
     }
 
-    private TRequest? Parse(ReadOnlySequence<byte> body)
+    private IMessage? Parse(ReadOnlySequence<byte> body)
     {
         try
         {
-            return (TRequest?)GrpcFrames.Read(ref body, parser);
+            return GrpcFrames.Read(ref body, method.Descriptor.InputType.Parser);
         }
         catch (Exception)
         {

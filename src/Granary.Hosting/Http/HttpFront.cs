@@ -13,7 +13,7 @@ using Grpc.Core;
 
 namespace Granary.Hosting.Http;
 
-/// <summary>Sends each request to what serves it: gRPC to the services, everything else by its path; and lets a listener serve no more than it should.</summary>
+/// <summary>Dispatches each request: gRPC by its content type, everything else by its path. A listener serves only the requests that it is meant for.</summary>
 internal sealed partial class HttpFront
 {
     private readonly RequestDelegate _grpc;
@@ -23,33 +23,21 @@ internal sealed partial class HttpFront
     private readonly HttpAccess _access;
     private readonly HeldHeaders _headers = new();
     private readonly HealthEndpoints _health;
-    private readonly GatewayEndpoint? _gateway;
-    // Its files are loaded on first use.
-    private readonly Lazy<ConsoleEndpoint>? _console;
+    private readonly RequestDelegate? _gateway;
+    private readonly RequestDelegate? _console;
 
-    /// <param name="grpc">Serves gRPC.</param>
-    /// <param name="metrics">Serves /metrics.</param>
-    /// <param name="health">Serves health.</param>
-    /// <param name="routes">The calls that can be made with JSON.</param>
-    /// <param name="options">What is served at all.</param>
-    /// <param name="loggers">Receives unexpected errors.</param>
-    /// <param name="history">Serves the console's last hour, where there is a console.</param>
-    /// <param name="children">Serves the folders of its tree.</param>
-    /// <param name="dashboard">Serves Orleans' dashboard, where it is on.</param>
-    /// <param name="replica">Reports whether authentication is enabled.</param>
-    public HttpFront(
-        RequestDelegate grpc, RequestDelegate metrics, HealthEndpoints health, GatewayRoutes routes, ServerOptions options, ILoggerFactory loggers,
-        HistoryEndpoint? history = null, ChildrenEndpoint? children = null, GrainDashboardEndpoint? dashboard = null,
-        Replica? replica = null)
+    /// <param name="handlers">The handlers of the enabled parts.</param>
+    /// <param name="health">Serves the health endpoints.</param>
+    /// <param name="options">The server's settings.</param>
+    /// <param name="isAuthEnabled">Reports whether authentication is enabled.</param>
+    /// <param name="logger">Receives unexpected errors.</param>
+    public HttpFront(HttpHandlers handlers, HealthEndpoints health, ServerOptions options, Func<bool> isAuthEnabled, ILogger logger)
     {
-        _logger = loggers.CreateLogger<HttpFront>();
-        _grpc = grpc;
-        _metrics = metrics;
+        (_grpc, _metrics, _gateway, _console) = handlers;
         _health = health;
         _options = options;
-        _access = new HttpAccess(options, () => replica?.State.Auth.IsEnabled is true);
-        _gateway = options.EnableGrpcGateway ? new GatewayEndpoint(routes, grpc, options, loggers) : null;
-        _console = options.EnableConsole ? new Lazy<ConsoleEndpoint>(() => new ConsoleEndpoint(options, history, children, dashboard)) : null;
+        _access = new HttpAccess(options, isAuthEnabled);
+        _logger = logger;
     }
 
     public Task Serve(HttpContext context)
@@ -115,9 +103,9 @@ internal sealed partial class HttpFront
     }
 
     private RequestDelegate Find(string path, ListenerPurpose purpose) =>
-        purpose.HasFlag(ListenerPurpose.Http) && GatewayRoutes.Owns(path) && _gateway is not null ? _gateway.Serve
+        purpose.HasFlag(ListenerPurpose.Http) && GatewayRoutes.Owns(path) && _gateway is not null ? _gateway
         : purpose.HasFlag(ListenerPurpose.Http) && path == "/version" ? VersionEndpoint.Serve
-        : purpose.HasFlag(ListenerPurpose.Http) && ConsoleEndpoint.Owns(path) && _console is not null ? _console.Value.Serve
+        : purpose.HasFlag(ListenerPurpose.Http) && ConsoleEndpoint.Owns(path) && _console is not null ? _console
         : purpose.HasFlag(ListenerPurpose.Http) && path == "/" && _console is not null ? ConsoleEndpoint.RedirectBrowser
         : purpose.HasFlag(ListenerPurpose.Http) && path == DebugVarsEndpoint.Path && _options.EnableDebugVars ? DebugVarsEndpoint.Serve
         : !purpose.HasFlag(ListenerPurpose.Monitoring) ? PlainText.NotFound

@@ -1,6 +1,6 @@
 using Granary.Grains.Replication;
 using Granary.Hosting.Metrics;
-using Granary.Replication.Postgres;
+using Granary.Replication.Engines;
 using Granary.Replication.Roles;
 
 namespace Granary.Hosting.Membership;
@@ -20,7 +20,7 @@ internal sealed class PeerProbes(MemberDirectory members, OtherReplicas replicas
         while (await timer.WaitForNextTickAsync(stoppingToken));
     }
 
-    private async Task Probe(PostgresMember member, CancellationToken stoppingToken)
+    private async Task Probe(RegisteredMember member, CancellationToken stoppingToken)
     {
         var start = time.GetTimestamp();
         var probe = replicas.Ask<long?>(member.Silo, static async (replica, token) => await replica.AppliedIndex(token), Interval, stoppingToken);

@@ -3,9 +3,10 @@ using System.Net.Security;
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
 using Granary.Client.Connections;
+using Granary.Grains.Replication;
 using Granary.Hosting.Configuration;
 using Granary.Hosting.Tls;
-using Granary.Replication.Postgres;
+using Granary.Replication.Engines;
 using Microsoft.AspNetCore.Connections;
 using Orleans.Configuration;
 using Orleans.Connections.Security;
@@ -14,26 +15,26 @@ using SiloTlsOptions = Orleans.Connections.Security.TlsOptions;
 namespace Granary.Hosting.Membership;
 
 /// <summary>
-/// Secures connections between silos, either with certificates from a CA or with self-signed ones that the members register in their shared database.
+/// Secures connections between silos, either with certificates from a CA or with self-signed ones that the members publish in the member registry.
 /// Certificates are reloaded on a new connection if their files have changed.
 /// </summary>
 internal sealed partial class PeerTls
 {
     private readonly PeerTlsOptions _options;
-    private readonly PostgresDatabase _database;
+    private readonly IClusterEngine _engine;
     private readonly ILogger _logger;
     private readonly RejectionLog _rejections;
     private readonly Lock _gate = new();
     private string _stamp = "";
     private Material _material;
     private volatile IReadOnlySet<string> _known = new HashSet<string>();
-    private volatile IReadOnlyList<PostgresMember> _members = [];
+    private volatile IReadOnlyList<RegisteredMember> _members = [];
 
     /// <exception cref="SettingsException">The files cannot be used.</exception>
-    public PeerTls(ServerOptions options, PostgresDatabase database, ILogger<PeerTls> logger, CancellationToken cancellationToken)
+    public PeerTls(ServerOptions options, IClusterEngine engine, ILogger<PeerTls> logger)
     {
         _options = options.PeerTls;
-        _database = database;
+        _engine = engine;
         _logger = logger;
         _rejections = new RejectionLog(logger);
         if (_options.AutoTls && !_options.HasCertificate)
@@ -44,10 +45,21 @@ internal sealed partial class PeerTls
         }
 
         _material = Read();
-        if (IsByDatabase)
+    }
+
+    /// <summary>Publishes this member's certificate if it is self-signed, so that the other members accept it.</summary>
+    public async Task RegisterCertificate(string name, CancellationToken cancellationToken)
+    {
+        if (IsByRegistry)
         {
-            database.WhenReachable(
-                session => PostgresMembers.RegisterCertificate(session, database, options.Name, Thumbprint(_material.Server.TargetCertificate)), logger, cancellationToken);
+            await _engine.WhenAvailable(
+                async () =>
+                {
+                    await _engine.Members.RegisterCertificate(name, Thumbprint(_material.Server.TargetCertificate));
+                    return true;
+                },
+                _logger,
+                cancellationToken);
         }
     }
 
@@ -108,7 +120,7 @@ internal sealed partial class PeerTls
             {
                 var attempt = new HandshakeAttempt(remote);
                 var objection = certificate is null ? "the member sent no certificate"
-                    : IsByDatabase ? ObjectionByDatabase(certificate)
+                    : IsByRegistry ? ObjectionByRegistry(certificate)
                     : Objection(certificate, sent) ?? NameObjection(certificate, errors.HasFlag(SslPolicyErrors.RemoteCertificateNameMismatch) ? remote : null);
                 if (!attempt.Accepts(certificate, objection))
                 {
@@ -121,13 +133,13 @@ internal sealed partial class PeerTls
     }
 
     // The certificates are self-signed, so there is no CA to verify them.
-    private bool IsByDatabase => _options.AutoTls && _options.TrustedCaFile is null;
+    private bool IsByRegistry => _options.AutoTls && _options.TrustedCaFile is null;
 
-    private string? ObjectionByDatabase(X509Certificate2 certificate)
+    private string? ObjectionByRegistry(X509Certificate2 certificate)
     {
         var thumbprint = Thumbprint(certificate);
         return _known.Contains(thumbprint) ? null
-            : Reload(session => _known = PostgresMembers.Certificates(session, _database))
+            : Reload(async () => _known = await _engine.Members.ListCertificates().ConfigureAwait(false))
                 ?? (_known.Contains(thumbprint) ? null : "no member has registered this self-signed certificate");
     }
 
@@ -155,7 +167,7 @@ internal sealed partial class PeerTls
         }
 
         return unnamed is null || NamesPeerUrl() ? null
-            : Reload(session => _members = PostgresMembers.Read(session, _database))
+            : Reload(async () => _members = await _engine.Members.List().ConfigureAwait(false))
                 ?? (NamesPeerUrl() ? null : $"it is valid neither for {unnamed.Address} nor for the host of that member's peer URL: add either to it, or set --peer-cert-allowed-hostname");
 
         bool NamesPeerUrl() => ClientCertificates.IsForOneOf(
@@ -164,18 +176,17 @@ internal sealed partial class PeerTls
                 .Select(static url => Uri.TryCreate(url, UriKind.Absolute, out var parsed) ? parsed.IdnHost : ""));
     }
 
-    /// <summary>Reads from the database; returns an objection if it is unavailable.</summary>
-    private string? Reload(Action<PostgresSession> read)
+    /// <summary>Reads from the member registry; returns an objection if it is unavailable. It blocks, because certificate validation is synchronous.</summary>
+    private static string? Reload(Func<Task> read)
     {
         try
         {
-            using var session = _database.Connect();
-            read(session);
+            read().GetAwaiter().GetResult();
             return null;
         }
-        catch (Exception exception) when (PostgresErrors.IsTransient(exception))
+        catch (EngineUnavailableException exception)
         {
-            return $"the certificate cannot be checked against the database: {PostgresErrors.Describe(exception)}";
+            return $"the certificate cannot be checked against the database: {exception.Message}";
         }
     }
 

@@ -1,6 +1,6 @@
 using Granary.Hosting.Configuration;
 using Granary.Hosting.Data;
-using Granary.Replication.Postgres;
+using Granary.Replication.Engines;
 
 namespace Granary.Hosting.Membership;
 
@@ -9,7 +9,7 @@ internal static class RemovedMember
 {
     /// <summary>Refuses a data directory whose member ID is gone, unless a member has since been added with one of its peer URLs.</summary>
     /// <exception cref="SettingsException">The member was removed.</exception>
-    public static void Refuse(DataDirectory directory, ServerOptions options, IReadOnlyList<PostgresMember> members)
+    public static void Refuse(DataDirectory directory, ServerOptions options, IReadOnlyList<RegisteredMember> members)
     {
         // The added member has this name if the process joined as it and was killed before it recorded the new ID.
         if (directory.MemberId is { } id && !members.Any(

@@ -2,9 +2,10 @@ using System.Collections.Concurrent;
 using System.Diagnostics.Metrics;
 using System.Globalization;
 using System.Net;
+using Granary.Grains.Replication;
 using Granary.Hosting.Listening;
 using Granary.Hosting.Membership;
-using Granary.Replication.Postgres;
+using Granary.Replication.Engines;
 
 namespace Granary.Hosting.Metrics;
 
@@ -38,7 +39,7 @@ internal sealed class PeerMetrics
     public TrafficCounter TrafficOf(EndPoint silo) => _traffic.GetOrAdd(silo, static _ => new TrafficCounter());
 
     /// <summary>Records a probe; the time is null if it failed.</summary>
-    public void RecordProbe(PostgresMember member, TimeSpan? roundTrip)
+    public void RecordProbe(RegisteredMember member, TimeSpan? roundTrip)
     {
         _failures.Add(roundTrip is null ? 1 : 0, Label("To", member));
         if (roundTrip is { } time)
@@ -53,5 +54,5 @@ internal sealed class PeerMetrics
         where member is not null
         select new Measurement<long>(value(traffic.Value), Label(label, member));
 
-    private static KeyValuePair<string, object?> Label(string name, PostgresMember member) => new(name, member.Id.ToString("x", CultureInfo.InvariantCulture));
+    private static KeyValuePair<string, object?> Label(string name, RegisteredMember member) => new(name, member.Id.ToString("x", CultureInfo.InvariantCulture));
 }

@@ -1,5 +1,3 @@
-using Granary.Storage.Replicas;
-
 namespace Granary.Log.Segments;
 
 /// <summary>Verifies a log as opening it would, without changing anything.</summary>
@@ -10,9 +8,10 @@ public sealed record SegmentLogCheck(long FirstIndex, long LastIndex, long Repla
 {
     /// <param name="directory">The log's directory.</param>
     /// <param name="after">The last record that the state holds.</param>
+    /// <param name="decode">Decodes each later record, and throws <see cref="InvalidDataException"/> if it cannot.</param>
     /// <returns>The result; null if there is no log, which is valid only for a state that holds no records.</returns>
     /// <exception cref="LogDamagedException">The log differs from what was made durable, or is inconsistent with the state.</exception>
-    public static SegmentLogCheck? Run(string directory, long after)
+    public static SegmentLogCheck? Run(string directory, long after, ReplayRecord decode)
     {
         var found = Directory.Exists(directory) ? LogVerification.Verify(directory, DiskLogFiles.Instance) : null;
         SegmentLog.RequireFit(directory, found, after);
@@ -26,7 +25,7 @@ public sealed record SegmentLogCheck(long FirstIndex, long LastIndex, long Repla
         {
             try
             {
-                LogRecord.Decode(record);
+                decode(index, record);
             }
             catch (InvalidDataException exception)
             {

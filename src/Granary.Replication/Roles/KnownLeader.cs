@@ -4,7 +4,7 @@ namespace Granary.Replication.Roles;
 /// The leader as known to this process, for callers that query it or wait for a change. Only one thread changes it; any thread may record or reset
 /// the leader's last heartbeat.
 /// </summary>
-internal sealed class KnownLeader : IDisposable
+public sealed class KnownLeader : IDisposable
 {
     private volatile Leader _leader = new(0, 0, 0, "", IsOwn: false, CancellationToken.None);
     private volatile TaskCompletionSource _changed = NewChange();
@@ -46,10 +46,10 @@ internal sealed class KnownLeader : IDisposable
     /// <param name="memberId">The leader's member ID.</param>
     /// <param name="silo">The address of the leader's silo.</param>
     /// <param name="isOwn">Whether this process is the leader.</param>
-    public void Begin(long term, long leaderId, ulong memberId, string silo, bool isOwn)
+    public void Begin(long term, ulong leaderId, ulong memberId, string silo, bool isOwn)
     {
         _over = new CancellationTokenSource();
-        _leader = new Leader(term, (ulong)leaderId, memberId, silo, isOwn, _over.Token);
+        _leader = new Leader(term, leaderId, memberId, silo, isOwn, _over.Token);
     }
 
     /// <summary>Wakes the waiters, so that they check again.</summary>

@@ -3,7 +3,7 @@ namespace Granary.Replication.Roles;
 /// <summary>
 /// The time of an event's last occurrence, on a clock that keeps running while the machine is suspended. It is thread-safe.
 /// </summary>
-internal sealed class LastTime
+public sealed class LastTime
 {
     // long.MinValue means that the event never occurred or was reset.
     private long _at = long.MinValue;

@@ -26,7 +26,7 @@ namespace Granary.Replication.Roles;
 /// reads for the rest of its lease.
 /// </para>
 /// </remarks>
-internal sealed class LeaderLease(TimeSpan leaseTime, TimeSpan timeout, TimeProvider clock, CancellationToken lost)
+public sealed class LeaderLease(TimeSpan leaseTime, TimeSpan timeout, TimeProvider clock, CancellationToken lost)
 {
     // The remaining 10% allows for clocks that run at different rates.
     private const double Margin = 0.9;

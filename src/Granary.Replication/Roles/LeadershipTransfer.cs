@@ -10,19 +10,19 @@ namespace Granary.Replication.Roles;
 internal sealed class LeadershipTransfer(KnownLeader known, TimeSpan timeout)
 {
     private readonly Lock _gate = new();
-    private TaskCompletionSource<ulong> _asked = NewTerm();
+    private TaskCompletionSource<ulong> _requested = NewTerm();
 
     /// <summary>Completes with the ID of the requested successor.</summary>
-    public Task<ulong> Asked => _asked.Task;
+    public Task<ulong> Requested => _requested.Task;
 
     /// <summary>Called when this process starts a term. A request from the previous term is either complete or obsolete.</summary>
     public void BeginTerm()
     {
         lock (_gate)
         {
-            if (_asked.Task.IsCompleted)
+            if (_requested.Task.IsCompleted)
             {
-                _asked = NewTerm();
+                _requested = NewTerm();
             }
         }
     }
@@ -36,7 +36,7 @@ internal sealed class LeadershipTransfer(KnownLeader known, TimeSpan timeout)
         EtcdException.ThrowIf(before.IsOwn ? null : EtcdError.NotLeader);
         lock (_gate)
         {
-            _asked.TrySetResult(successor);
+            _requested.TrySetResult(successor);
         }
 
         using var deadline = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);

@@ -50,7 +50,7 @@ internal static class CheckCommand
             await Console.Error.WriteLineAsync($"granary: {directory.Store}: {finding}");
         }
 
-        var log = directory.SharesLog ? null : SegmentLogCheck.Run(directory.Log, check.State.AppliedIndex);
+        var log = directory.SharesLog ? null : SegmentLogCheck.Run(directory.Log, check.State.AppliedIndex, static (_, record) => LogRecord.Decode(record));
         if (check.Found > 0)
         {
             await Console.Error.WriteLineAsync(

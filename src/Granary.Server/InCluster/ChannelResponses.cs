@@ -1,14 +1,11 @@
 using System.Threading.Channels;
-using Grpc.Core;
+using Google.Protobuf;
+using Granary.Api.Calls;
 
 namespace Granary.Server.InCluster;
 
-/// <summary>Writes the responses of a stream to a channel. The service waits while the channel is full.</summary>
-internal sealed class ChannelResponses<T, TResponse>(ChannelWriter<TResponse> channel, Func<T, TResponse> response) : IServerStreamWriter<T>
+/// <summary>Converts the responses of a stream and writes them to a channel. The service waits while the channel is full.</summary>
+internal sealed class ChannelResponses<T>(ChannelWriter<T> channel, Func<IMessage, T> convert) : IResponseStream<IMessage>
 {
-    public WriteOptions? WriteOptions { get; set; }
-
-    public Task WriteAsync(T message) => WriteAsync(message, CancellationToken.None);
-
-    public Task WriteAsync(T message, CancellationToken cancellationToken) => channel.WriteAsync(response(message), cancellationToken).AsTask();
+    public Task Write(IMessage response, bool flush, CancellationToken cancellationToken) => channel.WriteAsync(convert(response), cancellationToken).AsTask();
 }

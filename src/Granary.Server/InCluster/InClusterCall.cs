@@ -1,50 +1,32 @@
+using System.Net;
+using Granary.Api.Calls;
 using Granary.Mvcc.Auth;
-using Grpc.Core;
 
 namespace Granary.Server.InCluster;
 
-/// <summary>A service call from a grain or service in this process. It needs no authentication and uses no network.</summary>
-internal sealed class InClusterCall(string method, Caller caller, DateTime deadline, CancellationToken cancellationToken) : ServerCallContext, IDisposable
+/// <summary>The context of a call from a grain or service in this process. It needs no authentication and uses no network.</summary>
+/// <param name="method">The method's path.</param>
+/// <param name="caller">The identity under which the call is made.</param>
+/// <param name="requiresLeader">Whether the call fails while there is no leader.</param>
+/// <param name="ended">Canceled at the deadline, or with <paramref name="canceled"/>.</param>
+/// <param name="canceled">The caller's own token.</param>
+internal sealed class InClusterCall(string method, Caller caller, bool requiresLeader, CancellationToken ended, CancellationToken canceled) : CallContext(method), IDisposable
 {
-    private static readonly AuthContext NoConnection = new(null, []);
-
-    // As the client by gRPC asks for: a watch ends when its server has lost the others.
-    private static readonly Metadata Headers = new() { { "hasleader", "true" } };
-
     private List<IDisposable>? _held;
-    private Metadata? _trailers;
 
-    /// <summary>On whose behalf it is made.</summary>
-    public Caller Caller => caller;
+    public override CancellationToken CancellationToken => ended;
 
-    protected override string MethodCore => method;
+    public override bool IsPastDeadline => ended.IsCancellationRequested && !canceled.IsCancellationRequested;
 
-    protected override string HostCore => "in-cluster";
+    public override IPEndPoint? RemoteEndPoint => null;
 
-    protected override string PeerCore => "in-cluster";
+    public override string Peer => "in-cluster";
 
-    protected override DateTime DeadlineCore => deadline;
+    public override Caller? TrustedCaller => caller;
 
-    protected override Metadata RequestHeadersCore => Headers;
+    public override string? Metadata(string key) => key == RequireLeaderKey && requiresLeader ? "true" : null;
 
-    protected override CancellationToken CancellationTokenCore => cancellationToken;
-
-    protected override Metadata ResponseTrailersCore => _trailers ??= [];
-
-    protected override Status StatusCore { get; set; }
-
-    protected override WriteOptions? WriteOptionsCore { get; set; }
-
-    protected override AuthContext AuthContextCore => NoConnection;
-
-    /// <summary>Disposes of an object when the caller has received its response or has canceled.</summary>
-    public void HoldUntilEnd(IDisposable held) => (_held ??= []).Add(held);
+    public override void HoldUntilEnd(IDisposable held) => (_held ??= []).Add(held);
 
     public void Dispose() => _held?.ForEach(static held => held.Dispose());
-
-    protected override ContextPropagationToken CreatePropagationTokenCore(ContextPropagationOptions? options) =>
-        throw new NotSupportedException("In-cluster calls do not support context propagation; pass the cancellation token instead.");
-
-    // The caller learns the outcome from the response, so headers are not needed.
-    protected override Task WriteResponseHeadersAsyncCore(Metadata responseHeaders) => Task.CompletedTask;
 }

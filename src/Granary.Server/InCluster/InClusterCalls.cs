@@ -13,27 +13,27 @@ using Orleans.Runtime;
 
 namespace Granary.Server.InCluster;
 
-/// <summary>The calls of the API by the services of this process, which call the grains.</summary>
+/// <summary>The client's transport inside a server: it adds timeouts and retries to the calls of the in-process adapter.</summary>
 internal sealed class InClusterCalls : ICalls
 {
     private const string WatchMethod = "/etcdserverpb.Watch/Watch";
     private const string SnapshotMethod = "/etcdserverpb.Maintenance/Snapshot";
 
     // The number of unread responses at which the service waits.
-    private const int Waiting = 16;
+    private const int MaxUnreadResponses = 16;
 
-    private static readonly TimeSpan FirstRest = TimeSpan.FromMilliseconds(10);
-    private static readonly TimeSpan LongestRest = TimeSpan.FromMilliseconds(500);
+    private static readonly TimeSpan FirstRetryDelay = TimeSpan.FromMilliseconds(10);
+    private static readonly TimeSpan MaxRetryDelay = TimeSpan.FromMilliseconds(500);
 
-    private readonly InClusterMethods _methods;
+    private readonly InClusterAdapter _adapter;
     private readonly Caller _caller;
     private readonly TimeSpan _timeout;
     private readonly TimeProvider _time;
 
-    public InClusterCalls(InClusterMethods methods, InClusterClientOptions options, TimeProvider time)
+    public InClusterCalls(InClusterAdapter adapter, InClusterClientOptions options, TimeProvider time)
     {
         options.Validate();
-        _methods = methods;
+        _adapter = adapter;
         _caller = options.UserName is { } user ? Caller.Of(user) : Caller.Server;
         (_timeout, _time) = (options.CallTimeout, time);
     }
@@ -48,7 +48,6 @@ internal sealed class InClusterCalls : ICalls
         var timeout = atMax < _timeout ? atMax.Value : _timeout;
         using var ends = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
         ends.CancelAfter(timeout);
-        var deadline = _time.GetUtcNow().UtcDateTime + timeout;
         if (method.Kind == CallKind.Write)
         {
             // Copy the request: the store retains what it is given, and the caller still owns its arrays.
@@ -57,65 +56,59 @@ internal sealed class InClusterCalls : ICalls
 
         // The caller's request context must not flow to the server or to other grains.
         RequestContext.Clear();
-        var rest = FirstRest;
+        var delay = FirstRetryDelay;
         var mayBeDone = false;
         for (var attempt = 1; ; attempt++)
         {
             try
             {
-                using var call = new InClusterCall(method.Grpc.FullName, _caller, deadline, ends.Token);
-                var response = await _methods.Call(method, request, call).ConfigureAwait(false);
-                Called(method.Name, method.Grpc.FullName, start, attempt, StatusCode.OK);
+                using var call = new InClusterCall(method.Grpc.FullName, _caller, requiresLeader: false, ends.Token, cancellationToken);
+                var response = (TResponse)await _adapter.Call(request, call).ConfigureAwait(false);
+                Telemetry.Called(method.Name, _time.GetElapsedTime(start), attempt, StatusCode.OK);
                 return response;
             }
             catch (RpcException exception)
             {
                 cancellationToken.ThrowIfCancellationRequested();
                 mayBeDone |= Failures.LeavesOpen(exception);
-                if (exception.StatusCode == StatusCode.Unavailable && method.Kind != CallKind.Write && !_methods.AreEnding && _time.GetElapsedTime(start) + rest < timeout)
+                if (exception.StatusCode == StatusCode.Unavailable && method.Kind != CallKind.Write && !_adapter.IsStopping && _time.GetElapsedTime(start) + delay < timeout)
                 {
-                    await Task.Delay(rest, _time, cancellationToken).ConfigureAwait(false);
-                    rest = rest * 2 < LongestRest ? rest * 2 : LongestRest;
+                    await Task.Delay(delay, _time, cancellationToken).ConfigureAwait(false);
+                    delay = delay * 2 < MaxRetryDelay ? delay * 2 : MaxRetryDelay;
                     continue;
                 }
 
-                // A service may see the cancellation slightly before the deadline.
-                var told = ends.IsCancellationRequested && exception.StatusCode == StatusCode.Cancelled
-                    ? new RpcException(new Status(StatusCode.DeadlineExceeded, CallErrors.DeadlineExceeded))
-                    : exception;
-                activity?.SetStatus(ActivityStatusCode.Error, told.Status.Detail);
-                Called(method.Name, method.Grpc.FullName, start, attempt, told.StatusCode);
-                throw Failures.Exception(told, mayHaveHappened: method.Kind != CallKind.Read && mayBeDone);
+                activity?.SetStatus(ActivityStatusCode.Error, exception.Status.Detail);
+                Telemetry.Called(method.Name, _time.GetElapsedTime(start), attempt, exception.StatusCode);
+                throw Failures.Exception(exception, mayHaveHappened: method.Kind != CallKind.Read && mayBeDone);
             }
         }
     }
 
-    // The hub keeps the keys, whose arrays are the caller's.
-    public IAsyncEnumerable<WatchPart> Watch(WatchCreateRequest request, CancellationToken cancellationToken) => Stream<WatchResponse, WatchPart>(
-        WatchMethod, (responses, call) => _methods.Watch(Copy(request), responses, call), WatchPart.Of, cancellationToken);
+    // The hub retains the keys, whose arrays belong to the caller. As over gRPC, a watch ends when its member loses the leader.
+    public IAsyncEnumerable<WatchPart> Watch(WatchCreateRequest request, CancellationToken cancellationToken) =>
+        Stream(WatchMethod, new WatchRequest { CreateRequest = Copy(request) }, requiresLeader: true, static response => WatchPart.Of((WatchResponse)response), cancellationToken);
 
     // Copy each response, because the service reuses a blob's buffer.
-    public IAsyncEnumerable<SnapshotResponse> Snapshot(SnapshotRequest request, CancellationToken cancellationToken) => Stream<SnapshotResponse, SnapshotResponse>(
-        SnapshotMethod, (responses, call) => _methods.Snapshot(request, responses, call), Copy, cancellationToken);
+    public IAsyncEnumerable<SnapshotResponse> Snapshot(SnapshotRequest request, CancellationToken cancellationToken) =>
+        Stream(SnapshotMethod, request, requiresLeader: false, static response => Copy((SnapshotResponse)response), cancellationToken);
 
     public void Dispose()
     {
-        // It has nothing of its own: calls end with the server, and are refused when that is gone.
+        // Calls end with the server, and are rejected after it has stopped.
     }
 
-    private async IAsyncEnumerable<TResponse> Stream<T, TResponse>(
-        string method,
-        Func<IServerStreamWriter<T>, InClusterCall, Task> serve,
-        Func<T, TResponse> answer,
-        [EnumeratorCancellation] CancellationToken cancellationToken)
+    private async IAsyncEnumerable<T> Stream<T>(
+        string method, IMessage request, bool requiresLeader, Func<IMessage, T> convert, [EnumeratorCancellation] CancellationToken cancellationToken)
     {
         using var ends = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
-        var responses = Channel.CreateBounded<TResponse>(new BoundedChannelOptions(Waiting) { SingleReader = true, SingleWriter = true });
+        var responses = Channel.CreateBounded<T>(new BoundedChannelOptions(MaxUnreadResponses) { SingleReader = true, SingleWriter = true });
 
-        // Not in the turns of the grain that asks.
+        // The service must not run in the turns of the calling grain, or with its request context.
         RequestContext.Clear();
-        var call = new InClusterCall(method, _caller, DateTime.MaxValue, ends.Token);
-        var serving = Task.Run(() => Serve(() => serve(new ChannelResponses<T, TResponse>(responses.Writer, answer), call), call, responses.Writer), CancellationToken.None);
+        var call = new InClusterCall(method, _caller, requiresLeader, ends.Token, ends.Token);
+        var serving = Task.Run(
+            () => Serve(() => _adapter.Stream(request, new ChannelResponses<T>(responses.Writer, convert), call), call, responses.Writer), CancellationToken.None);
         try
         {
             while (true)
@@ -162,13 +155,6 @@ internal sealed class InClusterCalls : ICalls
         {
             responses.Complete(exception);
         }
-    }
-
-    private void Called(string name, string path, long start, int attempts, StatusCode status)
-    {
-        var duration = _time.GetElapsedTime(start);
-        _methods.Count(path, duration);
-        Telemetry.Called(name, duration, attempts, status);
     }
 
     private static T Copy<T>(T message)

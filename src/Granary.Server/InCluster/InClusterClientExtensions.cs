@@ -16,9 +16,9 @@ public static class InClusterClientExtensions
     {
         ArgumentNullException.ThrowIfNull(silo);
         silo.Services.Configure(configure ?? (static _ => { }));
-        silo.Services.TryAddSingleton<InClusterMethods>();
+        silo.Services.TryAddSingleton<InClusterAdapter>();
         silo.Services.TryAddSingleton<IGranaryClient>(static services => new GranaryClient(
-            new InClusterCalls(services.GetRequiredService<InClusterMethods>(), services.GetRequiredService<IOptions<InClusterClientOptions>>().Value, TimeProvider.System),
+            new InClusterCalls(services.GetRequiredService<InClusterAdapter>(), services.GetRequiredService<IOptions<InClusterClientOptions>>().Value, TimeProvider.System),
             TimeProvider.System));
         return silo;
     }

@@ -9,7 +9,7 @@ namespace Granary.WebConsole.GrainDashboard;
 /// Serves the Orleans dashboard under the console's path. With authentication enabled, it requires the root role. A browser navigates without the console's
 /// token, so the console exchanges the token for a cookie that holds a dashboard session.
 /// </summary>
-internal sealed class GrainDashboardEndpoint(Callers callers, RefusedRequests refused, DashboardSessions sessions, IServiceProvider services)
+internal sealed class GrainDashboardEndpoint(ConsoleCalls calls, DashboardSessions sessions, IServiceProvider services)
 {
     private const string Root = "/console/grains";
     private const string Session = Root + "/session";
@@ -65,19 +65,13 @@ internal sealed class GrainDashboardEndpoint(Callers callers, RefusedRequests re
         var options = new CookieOptions { Path = Root, HttpOnly = true, SameSite = SameSiteMode.Strict, Secure = isSecure };
         if (HttpMethods.IsPost(context.Request.Method))
         {
-            try
+            // A denied request ends any session that a previous user left in this browser.
+            if (await calls.RequireAdmin(context, onDenied: End) is not { } call)
             {
-                callers.Admin(context.Request.Headers);
-            }
-            catch (EtcdException exception)
-            {
-                // End any session that a previous user left in this browser.
-                End();
-                await refused.Respond(context, exception);
                 return;
             }
 
-            if (Callers.TokenOf(context.Request.Headers) is { } token)
+            if (call.Token is { } token)
             {
                 context.Response.Cookies.Append(cookie, sessions.Begin(token), options);
             }

@@ -1,0 +1,46 @@
+namespace Granary.Api;
+
+/// <summary>The settings that the pipeline and the services need. The host derives them from its flags.</summary>
+internal sealed record ApiOptions
+{
+    /// <summary>This member's name.</summary>
+    public required string Name { get; init; }
+
+    public required IReadOnlyList<string> AdvertisedPeerUrls { get; init; }
+
+    public required IReadOnlyList<string> AdvertiseClientUrls { get; init; }
+
+    /// <summary>The timeout for a call to the leader; null if this server has its own log.</summary>
+    public required TimeSpan? WriteTimeout { get; init; }
+
+    /// <summary>The maximum size of a write request.</summary>
+    public required int MaxRequestBytes { get; init; }
+
+    /// <summary>The transports' message limit. It has headroom, so that an oversized request can be received and rejected with the proper error.</summary>
+    public int MaxMessageBytes => MaxRequestBytes + (512 << 10);
+
+    public required int MaxTxnOps { get; init; }
+
+    /// <summary>The storage quota; negative for none.</summary>
+    public required long QuotaBackendBytes { get; init; }
+
+    public required int MaxLearners { get; init; }
+
+    public required TimeSpan WatchProgressNotifyInterval { get; init; }
+
+    public required int WatchStreamBufferBytes { get; init; }
+
+    /// <summary>A range that takes longer is logged.</summary>
+    public required TimeSpan WarningApplyDuration { get; init; }
+
+    /// <summary>A unary call that takes longer is logged.</summary>
+    public required TimeSpan WarningUnaryRequestDuration { get; init; }
+
+    /// <summary>Whether call durations are exported as a histogram by method.</summary>
+    public required bool ExtensiveMetrics { get; init; }
+
+    public required int BcryptCost { get; init; }
+
+    /// <summary>Whether the server is a member of a cluster, as opposed to a server with its own log.</summary>
+    public bool IsCluster => WriteTimeout is not null;
+}

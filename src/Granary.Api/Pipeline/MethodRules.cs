@@ -1,0 +1,17 @@
+namespace Granary.Api.Pipeline;
+
+/// <summary>The exceptions that a method needs from the pipeline's rules.</summary>
+[Flags]
+internal enum MethodRules
+{
+    None = 0,
+
+    /// <summary>A learner serves the method.</summary>
+    OnLearner = 1,
+
+    /// <summary>A learner serves the method's range request if it is serializable.</summary>
+    SerializableOnLearner = 2,
+
+    /// <summary>Errors keep only their message. In etcd, the lock and election services are clients of the others and lose the status code.</summary>
+    HidesStatusCode = 4,
+}

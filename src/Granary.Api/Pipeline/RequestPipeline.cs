@@ -1,0 +1,113 @@
+using System.Diagnostics;
+using Google.Protobuf;
+using Granary.Api.Audit;
+using Granary.Api.Calls;
+using Granary.Api.Identity;
+using Granary.Api.Metrics;
+using Granary.Mvcc.Errors;
+using Granary.Protos;
+using Granary.Replication.Roles;
+using Grpc.Core;
+
+namespace Granary.Api.Pipeline;
+
+/// <summary>
+/// The chain that every call passes on its way to a service, whichever adapter received it: metrics, audit, the learner check, the leader check, the quota
+/// and error mapping. A rule that applies to all calls belongs in <see cref="Run"/> and nowhere else.
+/// </summary>
+/// <remarks>No method throws. An adapter only encodes the response or the failure for its transport.</remarks>
+internal sealed class RequestPipeline(RpcMetrics metrics, SlowRequests slow, CallAudit audit, ILeadership leadership, Quota quota, Callers callers, CallErrors errors)
+{
+    public ValueTask<CallResult<IMessage>> Unary(RpcMethod method, IMessage request, CallContext call) =>
+        Run(call, request, method.Rules, audit.Begin(call, request), method.Unary!);
+
+    /// <returns>The failure, or null.</returns>
+    public Task<EtcdException?> ServerStream(RpcMethod method, IMessage request, IResponseStream<IMessage> responses, CallContext call) =>
+        Stream(method, request, responses, call, observed => method.ServerStream!(request, observed, call));
+
+    /// <returns>The failure, or null.</returns>
+    public Task<EtcdException?> Duplex(RpcMethod method, IRequestStream<IMessage> requests, IResponseStream<IMessage> responses, CallContext call) =>
+        Stream(method, request: null, responses, call, observed => method.Duplex!(metrics.Find(method.Path)!.Metered(requests), observed, call));
+
+    /// <summary>Runs a call that is not a method of the API, such as a request of the console. It is not counted as an RPC.</summary>
+    /// <param name="call">The call.</param>
+    /// <param name="request">The request for the audit log; null if the call's path says enough.</param>
+    /// <param name="rules">The call's exceptions from the rules.</param>
+    /// <param name="serve">Serves the call.</param>
+    public ValueTask<CallResult<T>> Custom<T>(CallContext call, IMessage? request, MethodRules rules, Func<ValueTask<T>> serve) =>
+        Run(call, request, rules, audit.Begin(call, request), (_, _) => serve());
+
+    // etcd's Go client moves on to its next endpoint only if the status code is the one of its own release, and that code changed in 3.6.
+    private static EtcdError LearnerError(string? clientVersion) =>
+        clientVersion is ['3', '.', '4' or '5'] or ['3', '.', '4' or '5', '.', ..] ? EtcdError.NotSupportedForLearnerBefore36 : EtcdError.NotSupportedForLearner;
+
+    private static bool IsForLearner(MethodRules rules, IMessage? request) =>
+        rules.HasFlag(MethodRules.OnLearner) || (rules.HasFlag(MethodRules.SerializableOnLearner) && request is RangeRequest { Serializable: true });
+
+    private async Task<EtcdException?> Stream(
+        RpcMethod method, IMessage? request, IResponseStream<IMessage> responses, CallContext call, Func<IResponseStream<IMessage>, Task> serve)
+    {
+        var audited = audit.Begin(call, request);
+        var metered = metrics.Find(method.Path)!.Metered(responses);
+        var result = await Run(call, request, method.Rules, audited, async (_, _) =>
+        {
+            await serve(audited?.Observe(metered) ?? metered);
+            return true;
+        });
+        return result.Failure;
+    }
+
+    // The stages are statements and not middleware, because each asynchronous layer would add 1% to the duration of a small call.
+    private async ValueTask<CallResult<T>> Run<T>(
+        CallContext call, IMessage? request, MethodRules rules, AuditedCall? audited, Func<IMessage, CallContext, ValueTask<T>> serve)
+    {
+        var start = Stopwatch.GetTimestamp();
+        var counters = metrics.CountStart(call.Method, call.ClientVersion);
+        T? response = default;
+        EtcdException? failure = null;
+        if (leadership.IsLearner && !IsForLearner(rules, request))
+        {
+            failure = new EtcdException(LearnerError(call.ClientVersion));
+        }
+        else if (!leadership.IsLeaderAlive && call.RequiresLeader)
+        {
+            failure = new EtcdException(EtcdError.NoLeader);
+        }
+        else
+        {
+            try
+            {
+                // A caller that the service will reject must not raise the alarm.
+                if (!quota.TryAdmit(Quota.CostOf(request)) && callers.IsUser(call))
+                {
+                    await quota.RaiseAlarm();
+                    throw new EtcdException(EtcdError.NoSpace);
+                }
+
+                response = await serve(request!, call);
+            }
+            catch (Exception exception)
+            {
+                failure = errors.Map(exception, call, rules.HasFlag(MethodRules.HidesStatusCode));
+            }
+        }
+
+        failure = audited?.Record(failure?.Error) ?? failure;
+        if (failure is not null)
+        {
+            call.Reservation?.Dispose();
+        }
+        else if (call.Reservation is { IsTaken: true } reservation)
+        {
+            call.HoldUntilEnd(reservation);
+        }
+
+        if (counters is not null)
+        {
+            var code = failure?.Error.Code ?? StatusCode.OK;
+            slow.Check(counters, metrics.CountEnd(counters, code, start), code, call);
+        }
+
+        return new CallResult<T>(failure is null ? response : default, failure);
+    }
+}

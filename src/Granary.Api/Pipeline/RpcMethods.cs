@@ -1,0 +1,107 @@
+using System.Collections.Frozen;
+using Google.Protobuf;
+using Granary.Api.Calls;
+using Granary.Api.Services;
+using Granary.Protos;
+using Granary.Protos.Concurrency;
+using ServiceDescriptor = Google.Protobuf.Reflection.ServiceDescriptor;
+
+namespace Granary.Api.Pipeline;
+
+/// <summary>The table of the API's methods. Every adapter serves what is listed here, so a new method needs only a row.</summary>
+internal sealed class RpcMethods
+{
+    private readonly FrozenDictionary<string, RpcMethod> _byPath;
+
+    public RpcMethods(
+        KvService kv, WatchService watch, LeaseService lease, LockService locks, ElectionService election, MaintenanceService maintenance, ClusterService cluster, AuthService auth)
+    {
+        All =
+        [
+            Unary<RangeRequest, RangeResponse>(KV.Descriptor, "Range", kv.Range, MethodRules.SerializableOnLearner),
+            ServerStream<RangeRequest, RangeStreamResponse>(KV.Descriptor, "RangeStream", kv.RangeStream, MethodRules.SerializableOnLearner),
+            Unary<PutRequest, PutResponse>(KV.Descriptor, "Put", kv.Put),
+            Unary<DeleteRangeRequest, DeleteRangeResponse>(KV.Descriptor, "DeleteRange", kv.DeleteRange),
+            Unary<TxnRequest, TxnResponse>(KV.Descriptor, "Txn", kv.Txn),
+            Unary<CompactionRequest, CompactionResponse>(KV.Descriptor, "Compact", kv.Compact),
+
+            Duplex<WatchRequest, WatchResponse>(Watch.Descriptor, "Watch", watch.Watch),
+
+            Unary<LeaseGrantRequest, LeaseGrantResponse>(Lease.Descriptor, "LeaseGrant", lease.LeaseGrant),
+            Unary<LeaseRevokeRequest, LeaseRevokeResponse>(Lease.Descriptor, "LeaseRevoke", lease.LeaseRevoke),
+            Duplex<LeaseKeepAliveRequest, LeaseKeepAliveResponse>(Lease.Descriptor, "LeaseKeepAlive", lease.LeaseKeepAlive),
+            Unary<LeaseTimeToLiveRequest, LeaseTimeToLiveResponse>(Lease.Descriptor, "LeaseTimeToLive", lease.LeaseTimeToLive),
+            Unary<LeaseLeasesRequest, LeaseLeasesResponse>(Lease.Descriptor, "LeaseLeases", lease.LeaseLeases),
+
+            Unary<LockRequest, LockResponse>(Protos.Concurrency.Lock.Descriptor, "Lock", locks.Lock, MethodRules.HidesStatusCode),
+            Unary<UnlockRequest, UnlockResponse>(Protos.Concurrency.Lock.Descriptor, "Unlock", locks.Unlock, MethodRules.HidesStatusCode),
+
+            Unary<CampaignRequest, CampaignResponse>(Election.Descriptor, "Campaign", election.Campaign, MethodRules.HidesStatusCode),
+            Unary<ProclaimRequest, ProclaimResponse>(Election.Descriptor, "Proclaim", election.Proclaim, MethodRules.HidesStatusCode),
+            Unary<LeaderRequest, LeaderResponse>(Election.Descriptor, "Leader", election.Leader, MethodRules.HidesStatusCode),
+            ServerStream<LeaderRequest, LeaderResponse>(Election.Descriptor, "Observe", election.Observe, MethodRules.HidesStatusCode),
+            Unary<ResignRequest, ResignResponse>(Election.Descriptor, "Resign", election.Resign, MethodRules.HidesStatusCode),
+
+            Unary<StatusRequest, StatusResponse>(Maintenance.Descriptor, "Status", maintenance.Status, MethodRules.OnLearner),
+            ServerStream<SnapshotRequest, SnapshotResponse>(Maintenance.Descriptor, "Snapshot", maintenance.Snapshot, MethodRules.OnLearner),
+            Unary<AlarmRequest, AlarmResponse>(Maintenance.Descriptor, "Alarm", maintenance.Alarm),
+            Unary<DefragmentRequest, DefragmentResponse>(Maintenance.Descriptor, "Defragment", maintenance.Defragment),
+            Unary<HashRequest, HashResponse>(Maintenance.Descriptor, "Hash", maintenance.Hash),
+            Unary<HashKVRequest, HashKVResponse>(Maintenance.Descriptor, "HashKV", maintenance.HashKV),
+            Unary<MoveLeaderRequest, MoveLeaderResponse>(Maintenance.Descriptor, "MoveLeader", maintenance.MoveLeader),
+            Unary<DowngradeRequest, DowngradeResponse>(Maintenance.Descriptor, "Downgrade", maintenance.Downgrade),
+
+            Unary<MemberAddRequest, MemberAddResponse>(Cluster.Descriptor, "MemberAdd", cluster.MemberAdd),
+            Unary<MemberRemoveRequest, MemberRemoveResponse>(Cluster.Descriptor, "MemberRemove", cluster.MemberRemove),
+            Unary<MemberUpdateRequest, MemberUpdateResponse>(Cluster.Descriptor, "MemberUpdate", cluster.MemberUpdate),
+            Unary<MemberListRequest, MemberListResponse>(Cluster.Descriptor, "MemberList", cluster.MemberList),
+            Unary<MemberPromoteRequest, MemberPromoteResponse>(Cluster.Descriptor, "MemberPromote", cluster.MemberPromote),
+
+            Unary<AuthEnableRequest, AuthEnableResponse>(Auth.Descriptor, "AuthEnable", auth.AuthEnable),
+            Unary<AuthDisableRequest, AuthDisableResponse>(Auth.Descriptor, "AuthDisable", auth.AuthDisable),
+            Unary<AuthStatusRequest, AuthStatusResponse>(Auth.Descriptor, "AuthStatus", auth.AuthStatus),
+            Unary<AuthenticateRequest, AuthenticateResponse>(Auth.Descriptor, "Authenticate", auth.Authenticate),
+            Unary<AuthUserAddRequest, AuthUserAddResponse>(Auth.Descriptor, "UserAdd", auth.UserAdd),
+            Unary<AuthUserGetRequest, AuthUserGetResponse>(Auth.Descriptor, "UserGet", auth.UserGet),
+            Unary<AuthUserListRequest, AuthUserListResponse>(Auth.Descriptor, "UserList", auth.UserList),
+            Unary<AuthUserDeleteRequest, AuthUserDeleteResponse>(Auth.Descriptor, "UserDelete", auth.UserDelete),
+            Unary<AuthUserChangePasswordRequest, AuthUserChangePasswordResponse>(Auth.Descriptor, "UserChangePassword", auth.UserChangePassword),
+            Unary<AuthUserGrantRoleRequest, AuthUserGrantRoleResponse>(Auth.Descriptor, "UserGrantRole", auth.UserGrantRole),
+            Unary<AuthUserRevokeRoleRequest, AuthUserRevokeRoleResponse>(Auth.Descriptor, "UserRevokeRole", auth.UserRevokeRole),
+            Unary<AuthRoleAddRequest, AuthRoleAddResponse>(Auth.Descriptor, "RoleAdd", auth.RoleAdd),
+            Unary<AuthRoleGetRequest, AuthRoleGetResponse>(Auth.Descriptor, "RoleGet", auth.RoleGet),
+            Unary<AuthRoleListRequest, AuthRoleListResponse>(Auth.Descriptor, "RoleList", auth.RoleList),
+            Unary<AuthRoleDeleteRequest, AuthRoleDeleteResponse>(Auth.Descriptor, "RoleDelete", auth.RoleDelete),
+            Unary<AuthRoleGrantPermissionRequest, AuthRoleGrantPermissionResponse>(Auth.Descriptor, "RoleGrantPermission", auth.RoleGrantPermission),
+            Unary<AuthRoleRevokePermissionRequest, AuthRoleRevokePermissionResponse>(Auth.Descriptor, "RoleRevokePermission", auth.RoleRevokePermission),
+        ];
+        _byPath = All.ToFrozenDictionary(static method => method.Path);
+    }
+
+    public IReadOnlyList<RpcMethod> All { get; }
+
+    /// <summary>Returns the method with a gRPC path.</summary>
+    public RpcMethod this[string path] => _byPath[path];
+
+    private static RpcMethod Unary<TRequest, TResponse>(
+        ServiceDescriptor service, string name, Func<TRequest, CallContext, Task<TResponse>> serve, MethodRules rules = MethodRules.None)
+        where TResponse : class, IMessage =>
+        new(service.FindMethodByName(name), rules) { Unary = async (request, call) => await serve((TRequest)request, call) };
+
+    private static RpcMethod ServerStream<TRequest, TResponse>(
+        ServiceDescriptor service, string name, Func<TRequest, IResponseStream<TResponse>, CallContext, Task> serve, MethodRules rules)
+        where TResponse : class, IMessage =>
+        new(service.FindMethodByName(name), rules) { ServerStream = (request, responses, call) => serve((TRequest)request, responses, call) };
+
+    private static RpcMethod Duplex<TRequest, TResponse>(
+        ServiceDescriptor service, string name, Func<IRequestStream<TRequest>, IResponseStream<TResponse>, CallContext, Task> serve)
+        where TResponse : class, IMessage =>
+        new(service.FindMethodByName(name), MethodRules.None) { Duplex = (requests, responses, call) => serve(new Typed<TRequest>(requests), responses, call) };
+
+    private sealed class Typed<T>(IRequestStream<IMessage> requests) : IRequestStream<T>
+    {
+        public T Current => (T)requests.Current;
+
+        public Task<bool> MoveNext(CancellationToken cancellationToken) => requests.MoveNext(cancellationToken);
+    }
+}

@@ -1,0 +1,48 @@
+using Granary.Grains.KeyRanges;
+
+namespace Granary.Gateway;
+
+/// <summary>
+/// The context of a JSON call. Its metadata comes from the headers that start with <c>Grpc-Metadata-</c>, and from <c>Authorization</c>. As in etcd, a client
+/// certificate does not identify its caller.
+/// </summary>
+internal sealed class JsonCall : HttpCall, IDisposable
+{
+    private const string MetadataPrefix = "Grpc-Metadata-";
+    private const string Authorization = "authorization";
+
+    // The key-values, and the JSON, which is estimated at twice their size.
+    private const int ResponseCopies = 3;
+
+    private readonly string? _token;
+    private readonly CancellationToken _aborted;
+    private readonly CancellationTokenSource _ended;
+
+    /// <param name="method">The method's path.</param>
+    /// <param name="http">The request.</param>
+    /// <param name="token">An auth token that replaces the one in the headers, or null.</param>
+    /// <param name="timeout">The time until the deadline; zero for none.</param>
+    /// <param name="aborted">Canceled when the client disconnects.</param>
+    public JsonCall(string method, HttpContext http, string? token, TimeSpan timeout, CancellationToken aborted)
+        : base(method, http)
+    {
+        (_token, _aborted) = (token, aborted);
+        _ended = CancellationTokenSource.CreateLinkedTokenSource(aborted);
+        CancellationToken = _ended.Token;
+        if (timeout > TimeSpan.Zero && timeout <= GrpcTimeout.MaxTimeout)
+        {
+            _ended.CancelAfter(timeout);
+        }
+    }
+
+    public override CancellationToken CancellationToken { get; }
+
+    public override bool IsPastDeadline => CancellationToken.IsCancellationRequested && !_aborted.IsCancellationRequested;
+
+    public override string? Metadata(string key) =>
+        key == TokenKey && _token is not null ? _token : Header(MetadataPrefix + key) ?? (key == Authorization ? Header(key) : null);
+
+    public void Dispose() => _ended.Dispose();
+
+    protected override ResponseReservation NewReservation(ResponseBudget budget, bool isPlainRange) => new(budget, ResponseCopies);
+}

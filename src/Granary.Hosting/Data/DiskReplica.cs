@@ -1,0 +1,90 @@
+using System.Diagnostics.Metrics;
+using Granary.Hosting.Configuration;
+using Granary.Log.Segments;
+using Granary.Replication.Commits;
+using Granary.Replication.Migrations;
+using Granary.Storage.Replicas;
+using Granary.Storage.Snapshots;
+using Granary.Storage.Stores;
+using Granary.Storage.Stores.Lagging;
+using Granary.Storage.Stores.Rocks;
+
+namespace Granary.Hosting.Data;
+
+/// <summary>A replica in a data directory, with the directory's lock. It is opened in steps, between which an engine does its own work.</summary>
+internal sealed class DiskReplica(ServerOptions options, DataDirectory directory, ILoggerFactory loggers) : IDisposable
+{
+    // A store up to this size is verified before it is served, which takes about a second. In a larger store, a damaged block is found when it is read.
+    private const long VerifiedAtStartBytes = 1L << 30;
+
+    private DirectoryLock? _lock;
+    private RocksStoreOptions? _storeOptions;
+    private RocksStore? _store;
+    private Replica? _replica;
+    private DiskSpace? _space;
+
+    /// <summary>Completes when the store has been verified. <see cref="OpenReplica"/> starts that in the background.</summary>
+    public Task Verified { get; private set; } = Task.CompletedTask;
+
+    /// <summary>The location for temporary files, which may not use disk space that writes need.</summary>
+    public TemporarySpace TemporarySpace => new(directory.Path, _space!.HasSpaceForTemporary);
+
+    /// <summary>Returns the writes that the disk has space for.</summary>
+    public DiskCapacity Capacity() => _space!.Room();
+
+    /// <summary>Locks the directory against a second process, and migrates the data of an earlier release.</summary>
+    public void LockAndMigrate(CancellationToken cancellationToken)
+    {
+        _lock = DirectoryLock.Take(directory.Path);
+        if (directory.NeedsMigration)
+        {
+            DataMigration.Run(directory.Migration with { MemoryBytes = options.StoreMemoryBytes }, loggers.CreateLogger<DataMigration>(), cancellationToken);
+        }
+    }
+
+    public IStore OpenStore()
+    {
+        // A new store has nothing to verify before it is compacted.
+        _storeOptions = new RocksStoreOptions { Directory = directory.Store, MemoryBytes = options.StoreMemoryBytes, CompactsImmediately = !RocksStore.IsIn(directory.Store) };
+        return _store = new RocksStore(_storeOptions);
+    }
+
+    public Replica OpenReplica(IMeterFactory meters, CancellationToken cancellationToken)
+    {
+        var lagging = new LaggingStore(_store!, _storeOptions!.TableBytes);
+        try
+        {
+            _space = new DiskSpace(directory.Path, lagging, TimeProvider.System, loggers.CreateLogger<DiskSpace>());
+            _replica = new Replica(lagging, meters: meters) { HasSpaceForHistory = () => Capacity() != DiskCapacity.Compactions };
+            lagging.OnDrained = _replica.Refresh;
+        }
+        catch
+        {
+            lagging.Dispose();
+            throw;
+        }
+
+        Verified = Verify(_store!, cancellationToken);
+        return _replica;
+    }
+
+    public void Dispose()
+    {
+        // Closing the store while it is still being verified would crash the process in native code.
+        Verified.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing).GetAwaiter().GetResult();
+        _replica?.Dispose();
+        _store?.Dispose();
+        _lock?.Dispose();
+    }
+
+    // RocksDB's compactions start afterwards, so that a damaged store is not rewritten and one file can be repaired with the others unchanged.
+    private static async Task Verify(RocksStore store, CancellationToken cancellationToken)
+    {
+        if (store.SizeBytes <= VerifiedAtStartBytes)
+        {
+            await Task.Run(store.Verify, cancellationToken).ConfigureAwait(false);
+        }
+
+        store.BeginCompactions();
+    }
+}

@@ -1,0 +1,124 @@
+using System.Collections.Frozen;
+using System.Diagnostics;
+using Granary.Api.Calls;
+using Granary.Api.Metrics;
+using Granary.Api.Pipeline;
+using Granary.Hosting.Configuration;
+using Grpc.AspNetCore.Server.Model;
+using Grpc.Core;
+using Grpc.Reflection;
+using Microsoft.Extensions.Diagnostics.HealthChecks;
+
+namespace Granary.Hosting.GrpcTransport;
+
+/// <summary>Dispatches each gRPC request by its path. No path has a pattern, so a table replaces ASP.NET's routing.</summary>
+internal sealed class GrpcEndpoint
+{
+    // The methods that clients call most.
+    private static readonly string[] LeanPaths = ["/etcdserverpb.KV/Range", "/etcdserverpb.KV/Put", "/etcdserverpb.KV/Txn"];
+
+    private readonly IServiceProvider _services;
+    private readonly RpcMetrics _metrics;
+    private readonly FrozenDictionary<string, (RouteEndpoint Endpoint, RequestDelegate Serve)> _routes;
+
+    public GrpcEndpoint(IServiceProvider services, RpcMethods methods, RequestPipeline pipeline, RpcMetrics metrics, ServerOptions options)
+    {
+        _services = services;
+        _metrics = metrics;
+        var routes = new Routes(services);
+        routes.MapGrpcService<GrpcAdapter>();
+        routes.MapGrpcHealthChecksService();
+        if (options.EnableGrpcReflection)
+        {
+            routes.MapGrpcService<ReflectionServiceImpl>();
+            routes.MapGrpcService<ReflectionV1ServiceImpl>();
+        }
+
+        _routes = routes.DataSources.SelectMany(static source => source.Endpoints).Cast<RouteEndpoint>().ToFrozenDictionary(
+            static endpoint => endpoint.RoutePattern.RawText!,
+            endpoint => (endpoint, LeanPaths.Contains(endpoint.RoutePattern.RawText) ? new LeanMethod(methods[endpoint.RoutePattern.RawText!], pipeline, ServeByLibrary).Serve : (RequestDelegate)ServeByLibrary));
+    }
+
+    public static void Register(IServiceCollection services, ServerOptions options)
+    {
+        services.AddSingleton<GrpcEndpoint>();
+        services.AddSingleton<GrpcAdapter>();
+        services.AddSingleton<IServiceMethodProvider<GrpcAdapter>>(static provider => provider.GetRequiredService<GrpcAdapter>());
+        services.AddSingleton(static _ => new ReflectionServiceImpl(EtcdServices.All));
+        services.AddSingleton(static _ => new ReflectionV1ServiceImpl(EtcdServices.All));
+        services.AddGrpc(grpc =>
+        {
+            grpc.MaxReceiveMessageSize = options.Api.MaxMessageBytes;
+            grpc.MaxSendMessageSize = null;
+            grpc.EnableDetailedErrors = false;
+
+            // Serve responds to them with etcd's messages.
+            grpc.IgnoreUnknownServices = true;
+        });
+        services.AddGrpcHealthChecks(static health => health.UseHealthChecksCache = false).AddCheck<Health.ReadinessHealthCheck>("readiness", HealthStatus.Unhealthy);
+    }
+
+    public Task Serve(HttpContext http)
+    {
+        var path = http.Request.Path.Value!;
+        if (!_routes.TryGetValue(path, out var route))
+        {
+            CallStatus.Write(http, StatusCode.Unimplemented, WhyUnknown(path));
+            return Task.CompletedTask;
+        }
+
+        // The call's span is named after it.
+        http.SetEndpoint(route.Endpoint);
+        if (!HttpMethods.IsPost(http.Request.Method))
+        {
+            http.Response.StatusCode = StatusCodes.Status405MethodNotAllowed;
+            http.Response.Headers.Allow = HttpMethods.Post;
+            return Task.CompletedTask;
+        }
+
+        // No service is scoped to a call, so this avoids creating a scope.
+        http.RequestServices = _services;
+        return route.Serve(http);
+    }
+
+    private async Task ServeByLibrary(HttpContext http)
+    {
+        var start = Stopwatch.GetTimestamp();
+        await http.GetEndpoint()!.RequestDelegate!(http);
+        if (http.Features.Get<GrpcCall>() is { } call)
+        {
+            await (call.Body?.Send(http) ?? Task.CompletedTask);
+            return;
+        }
+
+        // The call never reached the pipeline: it is a health check, a reflection request, or a message that the library has rejected.
+        var code = LibraryStatuses.Translate(CallStatus.PlaceIn(http)) ?? (http.RequestAborted.IsCancellationRequested ? StatusCode.Cancelled : StatusCode.Unknown);
+        if (_metrics.CountStart(http.Request.Path.Value!, http.Request.Headers[CallContext.ClientVersionKey].FirstOrDefault()) is { } counters)
+        {
+            _metrics.CountEnd(counters, code, start);
+        }
+    }
+
+    private string WhyUnknown(string path)
+    {
+        var slash = path.LastIndexOf('/');
+        if (slash <= 0)
+        {
+            return $"malformed method name: \"{path}\"";
+        }
+
+        var (service, prefix) = (path[1..slash], path[..(slash + 1)]);
+        return _routes.Keys.Any(known => known.StartsWith(prefix, StringComparison.Ordinal))
+            ? $"unknown method {path[prefix.Length..]} for service {service}"
+            : $"unknown service {service}";
+    }
+
+    private sealed class Routes(IServiceProvider services) : IEndpointRouteBuilder
+    {
+        public IServiceProvider ServiceProvider => services;
+
+        public ICollection<EndpointDataSource> DataSources { get; } = [];
+
+        public IApplicationBuilder CreateApplicationBuilder() => new ApplicationBuilder(services);
+    }
+}

@@ -1,0 +1,54 @@
+using Google.Protobuf;
+using Granary.Api.Calls;
+using Grpc.Core;
+
+namespace Granary.Hosting.GrpcTransport;
+
+/// <summary>Presents the gRPC library's streams of one call to the pipeline, and translates the library's exceptions.</summary>
+/// <param name="requests">The requests; null if the method takes only one.</param>
+/// <param name="responses">The responses.</param>
+/// <param name="callEnded">The call's cancellation token.</param>
+internal sealed class GrpcStreams(IAsyncStreamReader<IMessage>? requests, IServerStreamWriter<IMessage> responses, CancellationToken callEnded)
+    : IRequestStream<IMessage>, IResponseStream<IMessage>
+{
+    private static readonly WriteOptions Flushed = new();
+    private static readonly WriteOptions Unflushed = new(WriteFlags.BufferHint);
+
+    public IMessage Current => requests!.Current;
+
+    public async Task<bool> MoveNext(CancellationToken cancellationToken)
+    {
+        try
+        {
+            return await requests!.MoveNext(cancellationToken);
+        }
+        catch (RpcException exception)
+        {
+            throw CallErrors.Of(exception.StatusCode, exception.Status.Detail);
+        }
+        catch (Exception exception) when (exception is InvalidDataException or InvalidProtocolBufferException)
+        {
+            throw CallErrors.Of(StatusCode.Internal, "grpc: failed to unmarshal the received message");
+        }
+        catch (Exception exception) when (IsDisconnection(exception))
+        {
+            throw new CallerDisconnectedException(exception);
+        }
+    }
+
+    public async Task Write(IMessage response, bool flush, CancellationToken cancellationToken)
+    {
+        try
+        {
+            responses.WriteOptions = flush ? Flushed : Unflushed;
+            await responses.WriteAsync(response, cancellationToken);
+        }
+        catch (Exception exception) when (IsDisconnection(exception))
+        {
+            throw new CallerDisconnectedException(exception);
+        }
+    }
+
+    // The library throws different exceptions depending on when it notices.
+    private bool IsDisconnection(Exception exception) => exception is IOException || (exception is InvalidOperationException && callEnded.IsCancellationRequested);
+}

@@ -1,0 +1,73 @@
+using Granary.Grains.Replication;
+using Granary.Hosting.Configuration;
+using Granary.Hosting.Data;
+using Granary.Replication.Engines;
+using Granary.Replication.Roles;
+using Orleans.Runtime;
+
+namespace Granary.Hosting.Membership;
+
+/// <summary>
+/// Joins the cluster, as a follower or as the leader, once the silo has started. The client ports open afterwards, when there is a leader and this member has
+/// caught up with all earlier writes. They close before it relinquishes leadership.
+/// </summary>
+internal sealed class ClusterJoin(
+    IClusterEngine engine, RoleLoop roles, MemberDirectory members, ReplicaComparison comparison, ILocalSiloDetails silo, SiloFailure failure, ServerOptions options, ILogger<ClusterJoin> logger)
+    : IHostedService
+{
+    private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(100);
+
+    // No clients are served during the comparison.
+    private static readonly TimeSpan ComparisonTimeout = TimeSpan.FromMinutes(1);
+
+    public async Task StartAsync(CancellationToken cancellationToken)
+    {
+        var address = silo.SiloAddress.ToParsableString();
+        var process = $"{options.Name} ({Environment.MachineName}, process {Environment.ProcessId})";
+        var directory = DataDirectory.Existing(options.EffectiveDataDirectory);
+        var self = await engine.WhenAvailable(
+            async () =>
+            {
+                // Checked again, because the silo may have taken a minute to join.
+                RemovedMember.Refuse(directory, options, await engine.Members.List());
+                var joined = await engine.Members.Join(new RegisteredMember(0, options.Name, options.AdvertisedPeerUrls, options.AdvertiseClientUrls, address, process, IsLearner: false));
+                await members.Refresh();
+                return joined;
+            },
+            logger,
+            cancellationToken);
+        directory.MarkSharedLog(self.Id);
+        roles.Start(new Candidate(self.Id, address, process));
+        _ = ResignWhenSiloFails();
+        while (!roles.IsServing)
+        {
+            if (roles.Log.Failure is { } failure)
+            {
+                throw new SettingsException(failure);
+            }
+
+            await roles.Leadership.Changed(roles.Leadership.Leader, cancellationToken).WaitAsync(PollInterval, cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            cancellationToken.ThrowIfCancellationRequested();
+        }
+
+        if (options.InitialCorruptCheck && await comparison.Differing(ComparisonTimeout, cancellationToken) is var (revision, differing) && differing.Contains(self.Id))
+        {
+            throw new SettingsException(
+                $"{options.EffectiveDataDirectory} differs from the other members' replicas at revision {revision}: move that directory away and restart. The replica is then rebuilt from the database");
+        }
+    }
+
+    // Relinquish leadership even after the shutdown timeout, because other members are waiting for it.
+    public Task StopAsync(CancellationToken cancellationToken) => Resign();
+
+    private Task Resign() => Task.Factory.StartNew(roles.Stop, CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default);
+
+    /// <summary>
+    /// Relinquishes leadership when the silo is declared dead. The others can no longer reach it, and one must take over before this process exits.
+    /// </summary>
+    private async Task ResignWhenSiloFails()
+    {
+        await failure.Failed;
+        await Resign();
+    }
+}

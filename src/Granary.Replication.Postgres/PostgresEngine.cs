@@ -1,0 +1,48 @@
+using Granary.Replication.Engines;
+using Granary.Replication.Roles;
+using Granary.Storage.Replicas;
+using Granary.Storage.Stores;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Logging;
+
+namespace Granary.Replication.Postgres;
+
+/// <summary>The engine that keeps a cluster's log, leadership and membership in PostgreSQL.</summary>
+public sealed class PostgresEngine : IClusterEngine, IReplicaSource
+{
+    private readonly PostgresDatabase _database;
+    private readonly PostgresOptions _options;
+    private readonly ClusterTimes _times;
+    private readonly ILoggerFactory _loggers;
+    private readonly ILogger _logger;
+
+    /// <summary>Waits until the database is reachable, and creates any missing tables.</summary>
+    /// <exception cref="EngineFailedException">The database cannot be used.</exception>
+    /// <exception cref="OperationCanceledException">The token was canceled.</exception>
+    public PostgresEngine(PostgresOptions options, ClusterTimes times, ILoggerFactory loggers, CancellationToken cancellationToken)
+    {
+        (_options, _times, _loggers) = (options, times, loggers);
+        _logger = loggers.CreateLogger<PostgresEngine>();
+        _database = PostgresStart.Open(options, _logger, cancellationToken);
+        Members = new PostgresMemberRegistry(_database);
+    }
+
+    public string Place => _database.Place;
+
+    public IMemberRegistry Members { get; }
+
+    public IReplicaSource ReplicaSource => this;
+
+    public Task<string> ReadClusterName() => _database.Attempt(session => session.Sql($"SELECT cluster FROM {_database.SiloTable}").Scalar<string>());
+
+    public void AddMembershipTable(IServiceCollection services) =>
+        services.AddSingleton<IMembershipTable>(provider => ActivatorUtilities.CreateInstance<PostgresMembershipTable>(provider, _database));
+
+    public ILogEngine Attach(Replica replica, Follower follower, KnownLeader known) => new PostgresLogEngine(_database, _options, _times, replica, follower, known, _loggers);
+
+    public void Seed(IStore store, bool fromScratch, CancellationToken cancellationToken) => PostgresStart.Seed(_database, store, fromScratch, _logger, cancellationToken);
+
+    public void CatchUp(Follower follower, CancellationToken cancellationToken) => PostgresStart.CatchUp(_database, follower, _logger, cancellationToken);
+
+    public void Dispose() => _database.Dispose();
+}

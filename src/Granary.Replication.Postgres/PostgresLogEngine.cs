@@ -1,0 +1,138 @@
+using Granary.Log;
+using Granary.Replication.Engines;
+using Granary.Replication.Roles;
+using Granary.Storage.Replicas;
+using Microsoft.Extensions.Logging;
+using Npgsql;
+
+namespace Granary.Replication.Postgres;
+
+/// <summary>
+/// One member's use of the log in the database. Elections go through the leadership row, and records through the log table. The leader also relays its newest
+/// records from memory, which saves its followers a poll.
+/// </summary>
+internal sealed class PostgresLogEngine(
+    PostgresDatabase database, PostgresOptions options, ClusterTimes times, Replica replica, Follower follower, KnownLeader known, ILoggerFactory loggers)
+    : ILogEngine, IRecordRelay, ISnapshotDuty
+{
+    // A follower polls again immediately, and gets a response within one heartbeat interval.
+    private const int HeartbeatsOfFollower = 50;
+
+    private readonly Following _following = new(database, replica, follower, known, times.HeartbeatInterval);
+    private readonly LastTime _relayed = new();
+    private Candidate? _candidate;
+    private BaseSnapshots? _snapshots;
+
+    // The log of this member's term; null while it is not the leader.
+    private volatile PostgresRecordLog? _records;
+
+    // Bytes appended in this process's earlier terms.
+    private long _appendedBytes;
+
+    public bool IsLearner => _following.IsLearner;
+
+    public IRecordRelay Relay => this;
+
+    public long AppliedIndex => follower.AppliedIndex;
+
+    public long SeenBytes => follower.TakenBytes + Interlocked.Read(ref _appendedBytes) + (_records?.AppendedBytes ?? 0);
+
+    public bool IsFollowed => known.Leader.IsOwn && _relayed.IsWithin(HeartbeatsOfFollower * times.HeartbeatInterval);
+
+    public ulong MemberId => _candidate!.MemberId;
+
+    public void Start(Candidate candidate)
+    {
+        _candidate = candidate;
+        _snapshots = new BaseSnapshots(database, replica, this, options, loggers.CreateLogger<BaseSnapshots>());
+    }
+
+    public ILeaderTerm FollowUntilElected(CancellationToken cancellationToken)
+    {
+        try
+        {
+            return new Term(this, PostgresLeadership.Acquire(
+                database, times, _candidate!, BootClock.Instance, (session, row) => _following.Poll(session, row, _candidate!), loggers.CreateLogger<PostgresLeadership>(), cancellationToken));
+        }
+        catch (NpgsqlException exception)
+        {
+            throw new EngineFailedException(database.Refusal(exception), exception);
+        }
+    }
+
+    public void Stop() => Interlocked.Exchange(ref _snapshots, null)?.Dispose();
+
+    public async ValueTask<byte[][]?> Read(long term, long after, CancellationToken cancellationToken)
+    {
+        if (known.Leader is not { IsOwn: true } leader || leader.Term != term || _records is not { } records)
+        {
+            return null;
+        }
+
+        _relayed.Note();
+        var newer = await records.Tail.Read(after, times.HeartbeatInterval, cancellationToken);
+
+        // The follower counts an empty response as a heartbeat, which a leader must not send while it cannot confirm its leadership.
+        return newer is [] && !records.IsLeading ? null : newer;
+    }
+
+    public bool Take(Leader leader, long first, byte[][]? records) => _following.Take(leader, first, records);
+
+    // Reads the records that the previous leader has appended since the last poll.
+    private void CatchUp(PostgresLeadership leadership, CancellationToken cancellationToken) => database.WhenReachable(
+        session =>
+        {
+            PostgresStart.Read(session, database, follower, _ => leadership.LastIndex);
+            return true;
+        },
+        loggers.CreateLogger<PostgresEngine>(),
+        cancellationToken);
+
+    private PostgresRecordLog OpenLog(PostgresLeadership leadership)
+    {
+        _following.BeginOwnTerm(leadership.LeaderId);
+
+        // The log retains about two snapshot intervals, which then fill half of the segments.
+        return _records = new PostgresRecordLog(database, leadership, () => options.SnapshotIntervalBytes(replica.Store.SizeBytes) / 2, loggers.CreateLogger<PostgresRecordLog>());
+    }
+
+    private void EndTerm()
+    {
+        if (_records is { } records)
+        {
+            _records = null;
+            Interlocked.Add(ref _appendedBytes, records.AppendedBytes);
+        }
+    }
+
+    private sealed class Term(PostgresLogEngine engine, PostgresLeadership leadership) : ILeaderTerm
+    {
+        private PostgresRecordLog? _records;
+
+        public long Number => leadership.Term;
+
+        public ulong LeaderId => (ulong)leadership.LeaderId;
+
+        public bool IsDeposed => leadership.IsDeposed;
+
+        public string? LostReason => leadership.LostReason;
+
+        public ulong Successor
+        {
+            get => leadership.Successor;
+            set => leadership.Successor = value;
+        }
+
+        public void CatchUp(CancellationToken cancellationToken) => engine.CatchUp(leadership, cancellationToken);
+
+        public IRecordLog OpenLog() => _records = engine.OpenLog(leadership);
+
+        public void CancelAppendsAfter(TimeSpan time) => _records!.CancelAfter(time);
+
+        public void Dispose()
+        {
+            engine.EndTerm();
+            leadership.Dispose();
+        }
+    }
+}

@@ -1,0 +1,24 @@
+using Granary.Replication.Roles;
+
+namespace Granary.Replication.Engines;
+
+/// <summary>Elects leaders and replicates the log for one member. Only the <see cref="RoleLoop"/> calls it.</summary>
+public interface ILogEngine
+{
+    /// <summary>Whether this member was a learner at the last check.</summary>
+    bool IsLearner { get; }
+
+    /// <summary>The way for followers to fetch records through the leader's grain; null if the engine delivers all records itself.</summary>
+    IRecordRelay? Relay { get; }
+
+    /// <summary>Starts the engine's background work, once this member has joined.</summary>
+    void Start(Candidate candidate);
+
+    /// <summary>Follows the log until this member is elected. It blocks the calling thread.</summary>
+    /// <exception cref="EngineFailedException">The engine cannot be used, or this member was removed.</exception>
+    /// <exception cref="OperationCanceledException">The token was canceled.</exception>
+    ILeaderTerm FollowUntilElected(CancellationToken cancellationToken);
+
+    /// <summary>Stops the background work. It may be called more than once, and from any thread.</summary>
+    void Stop();
+}

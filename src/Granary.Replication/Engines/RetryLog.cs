@@ -1,0 +1,26 @@
+using Granary.Replication.Roles;
+using Microsoft.Extensions.Logging;
+
+namespace Granary.Replication.Engines;
+
+/// <summary>Logs the failures of one retry loop: the first immediately, then one every five seconds. It is not thread-safe.</summary>
+/// <param name="place">The engine's <see cref="IClusterEngine.Place"/>.</param>
+/// <param name="logger">The logger.</param>
+public sealed partial class RetryLog(string place, ILogger logger)
+{
+    private static readonly TimeSpan Interval = TimeSpan.FromSeconds(5);
+
+    private readonly LastTime _logged = new();
+
+    public void Failed(string reason)
+    {
+        if (!_logged.IsWithin(Interval))
+        {
+            _logged.Note();
+            LogRetry(logger, place, reason);
+        }
+    }
+
+    [LoggerMessage(22, LogLevel.Warning, "A request to {Place} failed and will be retried: {Reason}")]
+    private static partial void LogRetry(ILogger logger, string place, string reason);
+}

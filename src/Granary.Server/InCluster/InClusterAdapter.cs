@@ -1,0 +1,55 @@
+using Google.Protobuf;
+using Granary.Api.Calls;
+using Granary.Api.Pipeline;
+using Granary.Mvcc.Errors;
+using Grpc.Core;
+
+namespace Granary.Server.InCluster;
+
+/// <summary>The in-process adapter of the request pipeline. Its failures are those that a gRPC client would see.</summary>
+internal sealed class InClusterAdapter(RpcMethods methods, RequestPipeline pipeline, LongRunningCalls longRunning) : IDisposable
+{
+    private volatile bool _isClosed;
+
+    /// <summary>Whether the server is stopping, and serves no more calls.</summary>
+    public bool IsStopping => longRunning.AreEnding;
+
+    /// <summary>Makes a call with one request and one response. The method may be a stream that responds once to each request.</summary>
+    /// <exception cref="RpcException">The call has failed.</exception>
+    public async Task<IMessage> Call(IMessage request, InClusterCall call)
+    {
+        var method = MethodOf(call);
+        if (method.Unary is not null)
+        {
+            var (response, failure) = await pipeline.Unary(method, request, call).ConfigureAwait(false);
+            return response ?? throw AsRpc(failure!.Error);
+        }
+
+        var exchange = new SingleExchange(request);
+        await Stream(request, exchange, call).ConfigureAwait(false);
+        return exchange.Response ?? throw AsRpc(EtcdError.Stopped);
+    }
+
+    /// <summary>Makes a call with one request and a stream of responses.</summary>
+    /// <exception cref="RpcException">The call has failed.</exception>
+    public async Task Stream(IMessage request, IResponseStream<IMessage> responses, InClusterCall call)
+    {
+        var method = MethodOf(call);
+        var serving = method.Duplex is null ? pipeline.ServerStream(method, request, responses, call) : pipeline.Duplex(method, new SingleExchange(request), responses, call);
+        if (await serving.ConfigureAwait(false) is { } failure)
+        {
+            throw AsRpc(failure.Error);
+        }
+    }
+
+    // The services are disposed of after this. A remaining client then fails like any disposed client, and does not retry.
+    public void Dispose() => _isClosed = true;
+
+    private static RpcException AsRpc(EtcdError error) => new(new Status(error.Code, error.Text));
+
+    private RpcMethod MethodOf(InClusterCall call)
+    {
+        ObjectDisposedException.ThrowIf(_isClosed, typeof(GranaryHost));
+        return methods[call.Method];
+    }
+}

@@ -1,0 +1,73 @@
+using System.Reflection;
+using System.Xml.Linq;
+using Granary.Testing;
+
+namespace Granary.Server.Tests;
+
+/// <summary>The direction of the dependencies between the product's projects, as docs/internals/architecture.md describes it.</summary>
+public sealed class DependencyTests
+{
+    // Each project, with the projects that it may use. It may also use everything that those may use.
+    private static readonly Dictionary<string, string[]> Allowed = new()
+    {
+        ["Protos"] = [],
+        ["Files"] = [],
+        ["Mvcc"] = ["Protos"],
+        ["Log"] = ["Files"],
+        ["Storage"] = ["Mvcc", "Files"],
+        ["Replication"] = ["Storage", "Log"],
+        ["Replication.Postgres"] = ["Replication"],
+        ["Streams"] = ["Storage"],
+        ["Grains.Abstractions"] = ["Mvcc"],
+        ["Grains"] = ["Grains.Abstractions", "Replication", "Streams"],
+        ["Api"] = ["Grains"],
+        ["Gateway"] = ["Api"],
+        ["Console"] = ["Gateway", "Client"],
+        ["Hosting"] = ["Console", "Replication.Postgres"],
+        ["Server"] = ["Hosting"],
+        ["Client"] = ["Protos"],
+        ["Configuration"] = ["Client"],
+        ["DataProtection"] = ["Client"],
+        ["DistributedLock"] = ["Client"],
+        ["Orleans"] = ["Client"],
+    };
+
+    [Fact]
+    public void Every_project_references_only_projects_below_it()
+    {
+        var projects = ((string[])["src", "grains"]).SelectMany(static folder => Directory.GetDirectories(Path.Combine(Repository.Root, folder)))
+            .Append(Path.Combine(Repository.Root, "protos"))
+            .SelectMany(static folder => Directory.GetFiles(folder, "*.csproj"))
+            .ToList();
+        Assert.Equal(Allowed.Keys.Order(), projects.Select(NameOf).Order());
+        Assert.Empty(
+            from project in projects
+            from reference in XDocument.Load(project).Descendants("ProjectReference")
+            let target = NameOf(reference.Attribute("Include")!.Value)
+            where !Below(NameOf(project)).Contains(target)
+            select $"{NameOf(project)} references {target}");
+    }
+
+    // Packages flow through project references, so only the compiled assemblies show which of them a project uses.
+    [Theory]
+    [InlineData("Npgsql", "Granary.Replication.Postgres")]
+    [InlineData("Microsoft.AspNetCore", "Granary.Console", "Granary.Gateway", "Granary.Hosting", "granary")]
+    [InlineData("Grpc.AspNetCore", "Granary.Hosting")]
+    [InlineData("System.CommandLine", "granary")]
+    [InlineData("Spectre.Console", "granary")]
+    [InlineData(
+        "Orleans", "Granary.Api", "Granary.Console", "Granary.Gateway", "Granary.Grains", "Granary.Grains.Abstractions", "Granary.Hosting", "Granary.Replication.Postgres", "Granary.Streams", "granary")]
+    public void A_library_is_used_only_by_its_layers(string library, params string[] layers)
+    {
+        var users = Directory.GetFiles(AppContext.BaseDirectory, "*.dll").Select(Path.GetFileNameWithoutExtension)
+            .Where(static name => name == "granary" || Allowed.Keys.Any(project => name == $"Granary.{project}"))
+            .Where(name => Assembly.Load(name!).GetReferencedAssemblies().Any(reference => reference.Name!.StartsWith(library, StringComparison.Ordinal)))
+            .ToList();
+        Assert.NotEmpty(users);
+        Assert.Empty(users.Except(layers));
+    }
+
+    private static string NameOf(string project) => Path.GetFileNameWithoutExtension(project)["Granary.".Length..];
+
+    private static IEnumerable<string> Below(string project) => Allowed[project].SelectMany(static lower => Below(lower).Append(lower));
+}

@@ -1,0 +1,32 @@
+using Granary.Replication.Roles;
+
+namespace Granary.Server.Tests.Pipeline;
+
+/// <summary>The leadership of a single server, in which a test can inject the conditions of a cluster.</summary>
+internal sealed class ScriptedLeadership(SoleLeadership real) : ILeadership
+{
+    public bool IsLearner { get; set; }
+
+    public bool IsLeaderAlive { get; set; } = true;
+
+    /// <summary>Runs when a write looks for the leader.</summary>
+    public Func<CancellationToken, Task> BeforeWrite { get; set; } = static _ => Task.CompletedTask;
+
+    public ulong MemberId => real.MemberId;
+
+    public Leader Leader => real.Leader;
+
+    public async ValueTask<Leader> WaitForLeader(CancellationToken cancellationToken)
+    {
+        await BeforeWrite(cancellationToken);
+        return Leader;
+    }
+
+    public void ReportUnreachable(Leader leader) => real.ReportUnreachable(leader);
+
+    public Task Changed(Leader seen, CancellationToken cancellationToken) => real.Changed(seen, cancellationToken);
+
+    public ValueTask WaitForApplied(long index, CancellationToken cancellationToken) => real.WaitForApplied(index, cancellationToken);
+
+    public ValueTask WaitForRevision(long revision, CancellationToken cancellationToken) => real.WaitForRevision(revision, cancellationToken);
+}
