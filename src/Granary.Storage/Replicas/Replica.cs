@@ -1,10 +1,6 @@
 using System.Diagnostics;
 using System.Diagnostics.CodeAnalysis;
 using System.Diagnostics.Metrics;
-using Google.Protobuf;
-using Granary.Mvcc.Evaluation;
-using Granary.Mvcc.Keys;
-using Granary.Protos;
 using Granary.Storage.Stores;
 
 namespace Granary.Storage.Replicas;
@@ -13,46 +9,24 @@ namespace Granary.Storage.Replicas;
 /// Owns a member's materialized state: exactly the log records up to its applied index, each applied once and in order. It does not evaluate requests. One
 /// thread applies; any number read.
 /// </summary>
-public sealed partial class Replica : IDisposable
+/// <remarks>
+/// A replica has two states. The applying thread changes the <see cref="StagedState"/>, through the <see cref="RecordApplier"/> and the
+/// <see cref="DeletionCleanup"/>. Readers see only the <see cref="PublishedViews"/>. <see cref="Publish"/> writes the staged changes as one atomic batch and
+/// then replaces the published view, so no reader sees part of a record.
+/// </remarks>
+public sealed class Replica : IDisposable
 {
     private readonly IStore _store;
-    private readonly IStoreBatch _batch;
-    private readonly ByteWriter _key = new();
-    private readonly ByteWriter _value = new();
-    private readonly EventWriter _events;
-
-    // The stored entry of the key whose version is being superseded, see LatestEntry.
-    private readonly ByteWriter _superseded = new();
-
-    // The new state of the keys that this batch of records changed. The store does not show it until the batch is written.
-    private readonly Dictionary<ByteString, Put> _pending = new(KeyComparer.Instance);
-
-    // The version chains of those keys.
-    private readonly ByteWriter _versionChains = new();
-
-    // The commits of this batch of records, for the feed.
-    private readonly List<AppliedCommit> _applied = [];
-    private readonly Action _onViewFreed;
-
     private readonly KeyCounts _counts;
+    private readonly PublishedViews _views;
+    private readonly StagedState _staged;
+    private readonly VersionWriter _versions;
+    private readonly DeletionCleanup _cleanup;
+    private readonly RecordApplier _applier;
+    private readonly CleanupWaiters _waiters;
 
-    // Held while the store and the view of it change together.
+    // Held while the store and the view of it change together. Otherwise Refresh could combine a new snapshot with the old state.
     private readonly Lock _publishing = new();
-
-    private ReplicaState _state;
-    private bool _rangesChanged;
-
-    // Counts that have not been reported to the metrics yet.
-    private long _puts;
-    private long _putBytes;
-    private long _deletes;
-    private bool _membersChanged;
-
-    // Set if a failure left a record partially applied. The batch must then not be written.
-    private bool _isTorn;
-    private int _openViews;
-    private volatile ReplicaView _current;
-    private volatile bool _isDisposed;
 
     /// <param name="store">The store that holds the state.</param>
     /// <param name="feedBytes">The maximum size of the recent commits that are kept in memory for subscribers.</param>
@@ -61,17 +35,14 @@ public sealed partial class Replica : IDisposable
     {
         Metrics = new StorageMetrics(meters ?? NullMeterFactory.Instance);
         _store = store;
-        _batch = store.CreateBatch();
-        _events = new EventWriter(_batch);
-        _onViewFreed = () => Interlocked.Decrement(ref _openViews);
-        using (var snapshot = store.Snapshot())
-        {
-            _state = ReplicaState.Load(snapshot);
-        }
-
-        _counts = new KeyCounts(_state.Revision);
-        _current = NewView(_state);
-        Feed = new CommitFeed(_state.Revision, feedBytes);
+        _staged = new StagedState(store);
+        _counts = new KeyCounts(_staged.State.Revision);
+        _views = new PublishedViews(store, _staged.State, _counts, Metrics);
+        _versions = new VersionWriter(_staged.Batch, _views);
+        _cleanup = new DeletionCleanup(_staged, _versions);
+        _applier = new RecordApplier(_staged, _versions, _cleanup);
+        _waiters = new CleanupWaiters(_views, _publishing);
+        Feed = new CommitFeed(_staged.State.Revision, feedBytes);
     }
 
     /// <summary>
@@ -80,81 +51,81 @@ public sealed partial class Replica : IDisposable
     /// </summary>
     public Func<StoreFullException, bool>? WhenFull { get; set; }
 
+    /// <summary>
+    /// Returns whether no reader still pins the history that a compaction up to a revision has made unreadable. If so, a bulk deletion writes no history. If
+    /// the callback is null, history is written.
+    /// </summary>
+    public Func<long, bool>? MayRemove { get; set; }
+
+    /// <summary>
+    /// Returns whether there is disk space for a bulk deletion's history, which is as large as its key-values. If the callback is null, space is assumed.
+    /// </summary>
+    public Func<bool>? HasSpaceForHistory { get; set; }
+
     /// <summary>The most recent commits. Each is added after it has become visible.</summary>
     public CommitFeed Feed { get; }
 
-    /// <summary>The state after the last applied record.</summary>
-    public ReplicaState State => _current.State;
+    /// <summary>The state after the last published record.</summary>
+    public ReplicaState State => _views.State;
 
     /// <summary>The number of open views; 1 when there are no readers.</summary>
-    public int OpenViewCount => Volatile.Read(ref _openViews);
+    public int OpenViewCount => _views.OpenCount;
 
     /// <summary>Whether records were applied since the last <see cref="Publish"/>, all of them whole.</summary>
-    public bool HasUnpublished => !_isTorn && _state.AppliedIndex != State.AppliedIndex;
+    public bool HasUnpublished => !_staged.IsTorn && _staged.State.AppliedIndex != State.AppliedIndex;
+
+    /// <summary>Whether there is an unfinished bulk deletion.</summary>
+    public bool HasDeferred => _cleanup.Count > 0;
+
+    /// <summary>Whether there is an unfinished bulk deletion and disk space for its history, so that <see cref="ApplyDeferred"/> can continue it.</summary>
+    public bool CanApplyDeferred => HasDeferred && (!_cleanup.WritesHistory(MayRemove) || HasSpaceForHistory?.Invoke() != false);
+
+    /// <summary>How many times to call <see cref="ApplyDeferred"/> between two groups of commits, so that commits cannot outpace it indefinitely.</summary>
+    public int DeferredSteps => _cleanup.StepsPerGroup;
+
+    /// <summary>Whether a bulk deletion is waiting for disk space. It cannot finish until space is available or its history is compacted.</summary>
+    public bool IsDeferredHeldUp => State.Deferred.Count > 0 && HasSpaceForHistory?.Invoke() == false;
 
     public IStore Store => _store;
 
     internal StorageMetrics Metrics { get; }
 
     /// <summary>Holds the current state until it is disposed.</summary>
-    public ReplicaView View()
-    {
-        while (true)
-        {
-            var current = _current;
-            if (current.TryHold())
-            {
-                return current;
-            }
-
-            ObjectDisposedException.ThrowIf(_isDisposed, this);
-        }
-    }
+    public ReplicaView View() => _views.Acquire();
 
     /// <summary>Applies the next record. Its changes are not visible until <see cref="Publish"/>.</summary>
     /// <exception cref="InvalidOperationException">The record does not follow from the state; the replica must stop.</exception>
     public void Apply(long index, LogRecord record)
     {
-        ThrowIfTorn();
-        if (index != _state.AppliedIndex + 1)
+        _staged.ThrowIfTorn();
+        if (index != _staged.State.AppliedIndex + 1)
         {
-            throw new InvalidOperationException($"Record {index} does not directly follow the applied index {_state.AppliedIndex}.");
+            throw new InvalidOperationException($"Record {index} does not directly follow the applied index {_staged.State.AppliedIndex}.");
         }
 
-        if (_state.Deferred.Count > 0 && record is CommitsRecord { HasBulkDeletion: true })
+        if (HasDeferred && record is CommitsRecord { HasBulkDeletion: true })
         {
-            FinishDeferred();
+            FinishExcessDeletions();
         }
 
-        _isTorn = true;
-        _state = _state with { AppliedIndex = index };
-        switch (record)
+        _applier.Apply(index, record);
+    }
+
+    /// <summary>
+    /// Removes the next keys of a bulk deletion from the store. The deletion has been visible since its commit, so readers see no change. <see cref="Publish"/>
+    /// writes the step, and must be called before anything else is applied.
+    /// </summary>
+    /// <param name="maxChanges">The maximum number of keys, at least 1. Fewer are removed if their values are large.</param>
+    public void ApplyDeferred(int maxChanges = DeletionCleanup.ChangesPerStep)
+    {
+        ArgumentOutOfRangeException.ThrowIfLessThan(maxChanges, 1);
+        using var view = View();
+        if (!ReferenceEquals(view.State, _staged.State))
         {
-            case CommitsRecord commits:
-                Apply(commits);
-                break;
-            case CompactionRecord compaction:
-                _state = _state with { CompactedRevision = compaction.Revision };
-                break;
-            case TermRecord term:
-                _state = _state with { Term = term.Term, LeaderId = term.LeaderId, ClusterId = term.ClusterId, MemberId = term.MemberId, Ranges = term.Ranges };
-                _rangesChanged = true;
-                break;
-            case PeerUrlsRecord peers:
-                _state = _state with { PeerUrls = peers.Urls };
-                _membersChanged = true;
-                break;
-            case AlarmRecord alarm:
-                _state = _state with { Alarms = alarm.ApplyTo(_state.Alarms) };
-                _membersChanged = true;
-                break;
-            case AuthRecord auth:
-                _state = _state with { Auth = _state.Auth.With(auth.Change) };
-                AuthRecords.Put(_batch, auth.Change, _state.Auth.EnabledAt);
-                break;
+            throw new InvalidOperationException("Previously applied records must be published first.");
         }
 
-        _isTorn = false;
+        _cleanup.Step(view, maxChanges, MayRemove);
     }
 
     /// <summary>Makes all applied records visible atomically, and notifies the feed's subscribers.</summary>
@@ -162,14 +133,10 @@ public sealed partial class Replica : IDisposable
     /// <exception cref="InvalidOperationException">A record was applied in part only.</exception>
     public void Publish(ActivityContext span = default)
     {
-        ThrowIfTorn();
-        _state.Store(_batch, _value, _rangesChanged, _membersChanged);
-        _rangesChanged = false;
-        _membersChanged = false;
-        _pending.Clear();
-        _versionChains.Clear();
-        _counts.Add(_applied);
-        while (!TryShow(out var full))
+        _staged.Seal();
+        _versions.EndBatch();
+        _counts.Add(_applier.Commits);
+        while (!TryWriteBatch(out var full))
         {
             if (WhenFull?.Invoke(full) is not true)
             {
@@ -177,29 +144,26 @@ public sealed partial class Replica : IDisposable
             }
         }
 
-        Count();
-        if (_applied.Count > 0)
-        {
-            if (span != default)
-            {
-                for (var i = 0; i < _applied.Count; i++)
-                {
-                    _applied[i] = _applied[i] with { Span = span };
-                }
-            }
-
-            Feed.Publish(_applied);
-            _applied.Clear();
-        }
+        _versions.ReportCounts(Metrics);
+        _applier.PublishCommits(Feed, span);
     }
+
+    /// <inheritdoc cref="CleanupWaiters.SettledView"/>
+    public ValueTask<ReplicaView> SettledView(CancellationToken cancellationToken) => _waiters.SettledView(cancellationToken);
+
+    /// <inheritdoc cref="CleanupWaiters.WaitForCapacity"/>
+    public Task WaitForSpace() => _waiters.WaitForCapacity();
+
+    /// <inheritdoc cref="CleanupWaiters.Stop"/>
+    public void StopDeferred(Exception reason) => _waiters.Stop(reason);
 
     /// <summary>Publishes the same state from a new snapshot, so that the old snapshot no longer pins removed data.</summary>
     public void Refresh()
     {
         lock (_publishing)
         {
-            ObjectDisposedException.ThrowIf(_isDisposed, this);
-            Show(State);
+            _views.ThrowIfDisposed();
+            _views.Replace(State);
         }
     }
 
@@ -236,32 +200,23 @@ public sealed partial class Replica : IDisposable
 
     public void Dispose()
     {
-        // Others may refresh the view at any time.
+        // Other threads may refresh the view at any time.
         lock (_publishing)
         {
-            _isDisposed = true;
-            _current.Dispose();
+            _views.Dispose();
         }
 
-        _batch.Dispose();
+        _staged.Dispose();
         _store.Dispose();
     }
 
-    private void ThrowIfTorn()
-    {
-        if (_isTorn)
-        {
-            throw new InvalidOperationException($"Record {_state.AppliedIndex} was only partially applied, so the replica accepts no further changes.");
-        }
-    }
-
-    private bool TryShow([NotNullWhen(false)] out StoreFullException? full)
+    private bool TryWriteBatch([NotNullWhen(false)] out StoreFullException? full)
     {
         lock (_publishing)
         {
             try
             {
-                _store.Write(_batch);
+                _store.Write(_staged.Batch);
             }
             catch (StoreFullException exception)
             {
@@ -269,214 +224,30 @@ public sealed partial class Replica : IDisposable
                 return false;
             }
 
-            Show(_state);
-            if (_state.Deferred.Count == 0)
-            {
-                ShowSettled();
-            }
-
-            if (HasSpace)
-            {
-                ShowSpace();
-            }
+            _views.Replace(_staged.State);
+            _waiters.OnPublished();
         }
 
         full = null;
         return true;
     }
 
-    private void Count()
+    /// <summary>
+    /// Before a new bulk deletion, finishes earlier ones as disk space allows: to stay within the limit, or for callers that wait for a state with none.
+    /// </summary>
+    private void FinishExcessDeletions()
     {
-        if (_puts > 0)
-        {
-            Metrics.Puts.Add(_puts);
-            Metrics.PutBytes.Add(_putBytes);
-        }
-
-        if (_deletes > 0)
-        {
-            Metrics.Deletes.Add(_deletes);
-        }
-
-        _puts = _putBytes = _deletes = 0;
-    }
-
-    private void Show(ReplicaState state)
-    {
-        var before = _current;
-        _current = NewView(state);
-        before.Dispose();
-    }
-
-    private ReplicaView NewView(ReplicaState state)
-    {
-        Interlocked.Increment(ref _openViews);
-        return new ReplicaView(_store.Snapshot(), state, _counts, Metrics, _onViewFreed);
-    }
-
-    private void Apply(CommitsRecord record)
-    {
-        if (record.FirstRevision != _state.Revision + 1)
-        {
-            throw new InvalidOperationException($"Revision {record.FirstRevision} does not directly follow revision {_state.Revision}.");
-        }
-
-        var revision = _state.Revision;
-        foreach (var commit in record.Commits)
-        {
-            revision++;
-            var sub = 0;
-            Effect[]? completed = null;
-            for (var i = 0; i < commit.Count; i++)
-            {
-                var effect = commit[i];
-                if (effect.Bulk is { } bulk)
-                {
-                    Defer(bulk, revision, sub);
-                }
-                else
-                {
-                    var previous = Apply(effect, revision, sub);
-                    if (!ReferenceEquals(previous, effect.Previous))
-                    {
-                        completed ??= [.. commit];
-                        completed[i] = effect with { Previous = previous };
-                    }
-                }
-
-                sub += effect.Count;
-            }
-
-            _applied.Add(new AppliedCommit(revision, completed ?? commit, default));
-        }
-
-        foreach (var change in record.LeaseChanges)
-        {
-            _key.Clear();
-            LeaseKey.Write(_key, change.Id);
-            if (change.TtlSeconds == 0)
-            {
-                _batch.Delete(Family.Leases, _key.Written);
-            }
-            else
-            {
-                _value.Clear();
-                _value.Varint(change.TtlSeconds);
-                _batch.Put(Family.Leases, _key.Written, _value.Written);
-            }
-        }
-
-        _state = _state with { Revision = revision };
-    }
-
-    /// <summary>Applies one change, and returns the version that it superseded, or null.</summary>
-    private KeyValue? Apply(in Effect effect, long revision, int sub)
-    {
-        var key = effect.Pair.Key;
-        if (_state.Deferred.Count > 0 && effect.PreviousModRevision == 0 && Newest(key) is { } hidden)
-        {
-            var by = DeferredDeletion.Find(_state.Deferred, key.Span, hidden.ModRevision, hidden.Lease);
-            if (by < 0)
-            {
-                throw new InvalidOperationException($"Revision {revision} creates a key that has existed since revision {hidden.ModRevision}.");
-            }
-
-            MoveAhead(by, hidden);
-        }
-
-        _superseded.Clear();
-        var previous = effect.PreviousModRevision != 0 ? Supersede(effect, revision) : null;
-        _events.Put(revision, sub, effect.IsDelete, key.Span, effect.PreviousModRevision, _superseded.Written);
-        Attach(key, previous?.Lease ?? 0, effect.Pair.Lease);
-
-        if (effect.IsDelete)
-        {
-            _batch.Delete(Family.Latest, key.Span);
-            _pending[key] = default;
-            _deletes++;
-        }
-        else
-        {
-            var versionChain = _events.VersionChain;
-            _value.Clear();
-            LatestEntry.WriteVersionChain(_value, versionChain);
-            KeyValueCodec.Write(_value, effect.Pair, sub);
-            _batch.Put(Family.Latest, key.Span, _value.Written);
-            _pending[key] = new Put(effect.Pair, sub, _versionChains.Written.Length, versionChain.Length);
-            _versionChains.Bytes(versionChain);
-            _puts++;
-            _putBytes += key.Length + effect.Pair.Value.Length;
-        }
-
-        return previous;
-    }
-
-    private void Attach(ByteString key, long before, long now)
-    {
-        if (before == now)
+        var limit = _waiters.ReadLimit();
+        if (_cleanup.Count < limit)
         {
             return;
         }
 
-        if (before != 0)
+        Publish();
+        while (_cleanup.Count >= limit && CanApplyDeferred)
         {
-            _key.Clear();
-            LeaseKey.Write(_key, before, key.Span);
-            _batch.Delete(Family.LeaseKeys, _key.Written);
-        }
-
-        if (now != 0)
-        {
-            _key.Clear();
-            LeaseKey.Write(_key, now, key.Span);
-            _batch.Put(Family.LeaseKeys, _key.Written, []);
+            ApplyDeferred();
+            Publish();
         }
     }
-
-    /// <summary>Loads the entry of the version that a change supersedes, and returns that version.</summary>
-    private KeyValue Supersede(in Effect effect, long revision)
-    {
-        var key = effect.Pair.Key;
-        TakeNewest(key);
-        var stored = _superseded.Written.IsEmpty ? [] : LatestEntry.KeyValueOf(_superseded.Written);
-        var modRevision = stored.IsEmpty ? 0 : KeyValueCodec.ReadModRevision(stored);
-        return modRevision == effect.PreviousModRevision
-            ? effect.Previous ?? KeyValueCodec.Read(stored, key)
-            : throw new InvalidOperationException(
-                $"Revision {revision} supersedes a version from revision {effect.PreviousModRevision}, but the replica holds {modRevision}.");
-    }
-
-    /// <summary>Loads the entry of a key's newest version, if it has one.</summary>
-    private void TakeNewest(ByteString key)
-    {
-        _superseded.Clear();
-        if (!_pending.TryGetValue(key, out var pending))
-        {
-            using var view = View();
-            view.CopyNewest(key, _superseded);
-        }
-        else if (pending.Pair is not null)
-        {
-            LatestEntry.WriteVersionChain(_superseded, _versionChains.Written.Slice(pending.VersionChainStart, pending.VersionChainLength));
-            KeyValueCodec.Write(_superseded, pending.Pair, pending.Sub);
-        }
-    }
-
-    /// <summary>The newest version of a key, including one that a bulk deletion has not removed yet.</summary>
-    private KeyValue? Newest(ByteString key)
-    {
-        if (_pending.TryGetValue(key, out var pending))
-        {
-            return pending.Pair;
-        }
-
-        using var view = View();
-        return view.FindNewest(key);
-    }
-
-    /// <param name="Pair">The key's current version; null if it was deleted.</param>
-    /// <param name="Sub">The sub-revision at which it was put.</param>
-    /// <param name="VersionChainStart">The offset of its version chain in this batch's chain buffer.</param>
-    /// <param name="VersionChainLength">The length of the version chain in bytes.</param>
-    private readonly record struct Put(KeyValue? Pair, int Sub, int VersionChainStart, int VersionChainLength);
 }

@@ -295,7 +295,7 @@ public sealed class ReplicaView : IKeyspaceView, IDisposable
         }
     }
 
-    internal bool TryHold()
+    internal bool TryAddReference()
     {
         for (var holders = Volatile.Read(ref _holders); holders > 0; holders = Volatile.Read(ref _holders))
         {
