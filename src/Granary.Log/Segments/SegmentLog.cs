@@ -1,4 +1,5 @@
 using System.Buffers;
+using Microsoft.Extensions.Logging;
 
 namespace Granary.Log.Segments;
 
@@ -6,32 +7,21 @@ namespace Granary.Log.Segments;
 /// A log of records in segment files. A single writer stages records and makes them all durable with one flush. <see cref="Recycle"/> and
 /// the properties are thread-safe; all other members must be used by one thread at a time.
 /// </summary>
+/// <remarks>
+/// This type stages records and keeps the log's failure. The <see cref="SegmentWriter"/> writes the staged groups, the
+/// <see cref="SegmentList"/> records which segments exist, and <see cref="SpareSegments"/> prepares new ones in the background.
+/// </remarks>
 public sealed partial class SegmentLog : IRecordLog
 {
-    // The next segment is prepared once 1/UsedBeforeNext of the current one is used.
-    private const int UsedBeforeNext = 64;
-
     private readonly SegmentLogOptions _options;
-    private readonly ILogFiles _files;
     private readonly DirectoryLock _directoryLock;
     private readonly SpareSegments _spares;
+    private readonly SegmentList _segments = new();
+    private readonly SegmentWriter _writer;
     private readonly GroupBuffer _buffer = new();
-    private readonly uint _seed;
-
-    // Guards the list of segments; the last is the current one.
-    private readonly Lock _segmentsLock = new();
-    private readonly List<SegmentFile> _segments = [];
 
     // Held during the file operations of Recycle, so that segments are removed oldest first.
     private readonly Lock _recycling = new();
-
-    private ILogFile? _current;
-    private long _tailOffset;
-    private long _lastIndex;
-    private long _appendedBytes;
-
-    // Whether the log ends with the clean shutdown marker.
-    private bool _endedOrderly;
 
     // The first write or flush that failed. The failure is permanent, because the state that it left on disk is unknown.
     private Exception? _failure;
@@ -40,10 +30,9 @@ public sealed partial class SegmentLog : IRecordLog
     private SegmentLog(SegmentLogOptions options, ILogFiles files, DirectoryLock directoryLock, SpareSegments spares, Guid id)
     {
         _options = options;
-        _files = files;
         _directoryLock = directoryLock;
         _spares = spares;
-        _seed = GroupHeader.Seed(id);
+        _writer = new SegmentWriter(id, options.Directory, files, _segments, spares);
         Id = id;
     }
 
@@ -51,42 +40,72 @@ public sealed partial class SegmentLog : IRecordLog
     public Guid Id { get; }
 
     /// <summary>The last durable record; 0 when there is none.</summary>
-    public long LastIndex => Volatile.Read(ref _lastIndex);
+    public long LastIndex => _writer.LastIndex;
 
     /// <summary>The first record that the log still has, or will have when it is empty.</summary>
-    public long FirstIndex
-    {
-        get
-        {
-            lock (_segmentsLock)
-            {
-                return _segments[0].FirstIndex;
-            }
-        }
-    }
+    public long FirstIndex => _segments.FirstIndex;
 
     /// <summary>
     /// The bytes of log that a replay would read: those appended, plus those that the log held after <c>after</c> when it was opened. The
     /// value only grows. A caller that flushes the replica every few MiB compares it with its value at the start of the last flush.
     /// </summary>
-    public long AppendedBytes => Volatile.Read(ref _appendedBytes);
+    public long AppendedBytes => _writer.AppendedBytes;
 
     /// <summary>The size of the segments on disk, excluding the spares.</summary>
-    public long SizeBytes
-    {
-        get
-        {
-            lock (_segmentsLock)
-            {
-                return _segments.Sum(segment => segment.Bytes);
-            }
-        }
-    }
+    public long SizeBytes => _segments.Bytes;
 
     /// <summary>Empty segments that are ready for use.</summary>
     public int ReadySpares => _spares.Ready;
 
     public int MaxRecordBytes => _options.MaxRecordBytes;
+
+    /// <summary>
+    /// Opens the log, or creates it if the directory has none. It verifies the whole log, makes the last group durable again, and then
+    /// replays the records.
+    /// </summary>
+    /// <param name="options">Settings.</param>
+    /// <param name="after">The last record that the caller's state holds; 0 when it holds none.</param>
+    /// <param name="replay">Receives the later records, in order.</param>
+    /// <param name="logger">Logs what was found.</param>
+    /// <param name="files">For tests; the real file system when null.</param>
+    /// <exception cref="ArgumentException">A setting is out of its range.</exception>
+    /// <exception cref="LogInUseException">The log is open elsewhere.</exception>
+    /// <exception cref="LogDamagedException">The log differs from what was made durable, or is inconsistent with <paramref name="after"/>.
+    /// Nothing was changed or replayed.</exception>
+    /// <exception cref="LogFullException">There is no disk space for the first segment.</exception>
+    /// <exception cref="LogFailedException">A write or a flush failed.</exception>
+    public static SegmentLog Open(
+        SegmentLogOptions options, long after, ReplayRecord replay, ILogger logger, ILogFiles? files = null)
+    {
+        ArgumentNullException.ThrowIfNull(options);
+        ArgumentNullException.ThrowIfNull(replay);
+        ArgumentNullException.ThrowIfNull(logger);
+        ArgumentOutOfRangeException.ThrowIfNegative(after);
+        options.Validate();
+        options = options with { Directory = Path.GetFullPath(options.Directory) };
+        files ??= DiskLogFiles.Instance;
+        LogRecovery.CreateDirectory(options.Directory, files);
+
+        var directoryLock = DirectoryLock.Take(options.Directory);
+        SpareSegments? spares = null;
+        SegmentLog? log = null;
+        try
+        {
+            var found = LogRecovery.Recover(options.Directory, after, files);
+            spares = new SpareSegments(options, files, logger);
+            log = new SegmentLog(options, files, directoryLock, spares, found?.Id ?? Guid.NewGuid());
+            log.Start(found, after, replay, logger);
+            log._writer.WantSpareIfDue();
+            return log;
+        }
+        catch
+        {
+            spares?.Dispose();
+            log?.Dispose();
+            directoryLock.Dispose();
+            throw;
+        }
+    }
 
     /// <summary>Whether <see cref="BeginRecord"/> would find space now. Lets a caller reject a write without an exception.</summary>
     public bool HasSpaceFor(int maxBytes)
@@ -114,7 +133,7 @@ public sealed partial class SegmentLog : IRecordLog
         }
         else if (_buffer.LastGroup is null)
         {
-            _buffer.BeginGroup(null, SpaceInCurrent);
+            _buffer.BeginGroup(null, _writer.FreeBytes);
         }
 
         _buffer.BeginRecord(maxBytes);
@@ -128,7 +147,7 @@ public sealed partial class SegmentLog : IRecordLog
         RequireUsable();
         RequireOpenRecord();
         _buffer.EndRecord();
-        return _lastIndex + _buffer.Records;
+        return LastIndex + _buffer.Records;
     }
 
     /// <summary>Discards the record in progress.</summary>
@@ -153,13 +172,7 @@ public sealed partial class SegmentLog : IRecordLog
         {
             foreach (var group in _buffer.Groups)
             {
-                // Each step is flushed before the next, so the existence of a segment proves that all earlier records were durable.
-                if (group.Spare is { } spare)
-                {
-                    BeginSegment(spare, _lastIndex + 1);
-                }
-
-                Append(_buffer.Seal(group, _seed, _lastIndex + 1), group.Records);
+                _writer.Append(_buffer, group);
             }
         }
         catch (Exception e)
@@ -181,7 +194,7 @@ public sealed partial class SegmentLog : IRecordLog
         lock (_recycling)
         {
             RequireUsable();
-            while (OldestIfOnlyUpTo(throughIndex) is { } oldest)
+            while (_segments.OldestIfObsolete(throughIndex) is { } oldest)
             {
                 try
                 {
@@ -195,10 +208,7 @@ public sealed partial class SegmentLog : IRecordLog
                     throw Fail(e);
                 }
 
-                lock (_segmentsLock)
-                {
-                    _segments.RemoveAt(0);
-                }
+                _segments.RemoveOldest();
             }
         }
     }
@@ -211,19 +221,13 @@ public sealed partial class SegmentLog : IRecordLog
     public void Close()
     {
         Flush();
-        if (!_endedOrderly)
+        try
         {
-            var mark = new byte[GroupHeader.Bytes];
-            GroupHeader.Seal(mark, _seed, _lastIndex + 1, bodyBytes: 0, records: 0);
-            try
-            {
-                Append(mark, records: 0);
-                _endedOrderly = true;
-            }
-            catch (Exception e)
-            {
-                throw Fail(e);
-            }
+            _writer.MarkCleanShutdown();
+        }
+        catch (Exception e)
+        {
+            throw Fail(e);
         }
 
         Dispose();
@@ -248,79 +252,53 @@ public sealed partial class SegmentLog : IRecordLog
             group.Spare?.File.Dispose();
         }
 
-        _current?.Dispose();
+        _writer.Dispose();
         _directoryLock.Dispose();
     }
 
-    private long CurrentBytes
-    {
-        get
-        {
-            lock (_segmentsLock)
-            {
-                return _segments[^1].Bytes;
-            }
-        }
-    }
+    /// <inheritdoc cref="LogRecovery.RequireFit"/>
+    internal static void RequireFit(string directory, VerifiedLog? found, long after) => LogRecovery.RequireFit(directory, found, after);
 
-    // Space is always reserved for the clean shutdown marker.
-    private long SpaceInCurrent => CurrentBytes - _tailOffset - GroupHeader.Bytes;
+    private static void MakeLastGroupDurable(string directory, VerifiedLog found, ILogFiles files) =>
+        LogRecovery.MakeLastGroupDurable(directory, found, files);
 
     private bool StagedHasSpaceFor(int maxBytes) =>
         _buffer.LastGroup is { } group
             ? group.HasSpaceFor(maxBytes)
-            : GroupHeader.BytesOfGroup(GroupHeader.RecordBytes(maxBytes)) <= SpaceInCurrent;
+            : GroupHeader.BytesOfGroup(GroupHeader.RecordBytes(maxBytes)) <= _writer.FreeBytes;
 
-    private void Append(ReadOnlySpan<byte> group, int records)
+    private void Start(VerifiedLog? found, long after, ReplayRecord replay, ILogger logger)
     {
-        _current!.Write(group, _tailOffset);
-        _current.Flush();
-        _tailOffset += group.Length;
-        _endedOrderly = false;
-        Volatile.Write(ref _appendedBytes, _appendedBytes + group.Length);
-        Volatile.Write(ref _lastIndex, _lastIndex + records);
-        WantSpareIfDue();
-    }
-
-    // Waits until part of the segment is used, so that a new log starts quickly and stays small.
-    private void WantSpareIfDue()
-    {
-        if (_tailOffset >= CurrentBytes / UsedBeforeNext)
+        if (found is null)
         {
-            _spares.Want();
+            CreateFirstSegment();
+            Log.Created(logger, Id, _options.Directory);
+            return;
         }
+
+        _writer.Resume(found, after, replay);
+        Log.Opened(logger, Id, _options.Directory, FirstIndex, LastIndex, LastIndex - after, found.EndedOrderly);
     }
 
-    private void BeginSegment(SpareSegment spare, long firstIndex)
+    private void CreateFirstSegment()
     {
-        var segment = new SegmentFile(SegmentFile.PathOf(_options.Directory, firstIndex), firstIndex, spare.File.Length);
-        var header = new byte[SegmentHeader.Bytes];
-        new SegmentHeader(Id, firstIndex, segment.Bytes).Write(header);
-        _current?.Dispose();
-        _current = spare.File;
-        _current.Write(header, 0);
-        _current.Flush();
-
-        // This replaces the previous segment if it has no records, which happens when it was too small for this one.
-        _files.Rename(spare.Path, segment.Path);
-        _files.SyncDirectory(_options.Directory);
-        _tailOffset = SegmentHeader.Bytes;
-        lock (_segmentsLock)
+        SpareSegment first;
+        try
         {
-            if (_segments.Count > 0 && _segments[^1].FirstIndex == firstIndex)
-            {
-                _segments.RemoveAt(_segments.Count - 1);
-            }
-
-            _segments.Add(segment);
+            first = _spares.Make(_options.FirstSegmentBytes ?? _options.SegmentBytes);
         }
-    }
-
-    private SegmentFile? OldestIfOnlyUpTo(long throughIndex)
-    {
-        lock (_segmentsLock)
+        catch (IOException e)
         {
-            return _segments.Count > 1 && _segments[1].FirstIndex <= throughIndex + 1 ? _segments[0] : null;
+            throw new LogFullException(_options.Directory, e);
+        }
+
+        try
+        {
+            _writer.BeginSegment(first);
+        }
+        catch (IOException e)
+        {
+            throw Fail(e);
         }
     }
 
@@ -359,5 +337,18 @@ public sealed partial class SegmentLog : IRecordLog
         {
             throw new InvalidOperationException("A record is still in progress: it was neither ended nor canceled.");
         }
+    }
+
+    private static partial class Log
+    {
+        [LoggerMessage(10, LogLevel.Information, "Created log {Id} in {Directory}.")]
+        public static partial void Created(ILogger logger, Guid id, string directory);
+
+        [LoggerMessage(
+            11,
+            LogLevel.Information,
+            "Opened log {Id} in {Directory}: records {First} to {Last}, {Replayed} of them replayed; clean shutdown: {EndedOrderly}.")]
+        public static partial void Opened(
+            ILogger logger, Guid id, string directory, long first, long last, long replayed, bool endedOrderly);
     }
 }

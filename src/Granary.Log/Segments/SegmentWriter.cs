@@ -1,0 +1,113 @@
+namespace Granary.Log.Segments;
+
+/// <summary>
+/// Owns the tail of a log: it appends groups to the current segment, and starts new segments. One thread writes; any may read
+/// <see cref="LastIndex"/> and <see cref="AppendedBytes"/>.
+/// </summary>
+/// <remarks>
+/// Every write is flushed before the next one starts. Recovery depends on that: only the last group can be torn, and the existence of a
+/// segment proves that all earlier records were durable. After an exception the state on disk is unknown, and the writer must not be used.
+/// </remarks>
+internal sealed class SegmentWriter(Guid logId, string directory, ILogFiles files, SegmentList segments, SpareSegments spares) : IDisposable
+{
+    // The next segment is prepared once 1/UsedBeforeNext of the current one is used.
+    private const int UsedBeforeNext = 64;
+
+    private readonly uint _seed = GroupHeader.Seed(logId);
+    private ILogFile? _current;
+    private long _currentBytes;
+    private long _tailOffset;
+    private long _lastIndex;
+    private long _appendedBytes;
+    private bool _endsWithShutdownMarker;
+
+    /// <inheritdoc cref="SegmentLog.LastIndex"/>
+    public long LastIndex => Volatile.Read(ref _lastIndex);
+
+    /// <inheritdoc cref="SegmentLog.AppendedBytes"/>
+    public long AppendedBytes => Volatile.Read(ref _appendedBytes);
+
+    /// <summary>The space for groups in the current segment. Space is always reserved for the clean shutdown marker.</summary>
+    public long FreeBytes => _currentBytes - _tailOffset - GroupHeader.Bytes;
+
+    /// <summary>Continues a recovered log, and replays its records after <paramref name="after"/>.</summary>
+    public void Resume(VerifiedLog found, long after, ReplayRecord replay)
+    {
+        foreach (var segment in found.Segments)
+        {
+            segments.Add(segment);
+        }
+
+        _current = files.Open(found.Last.Path);
+        _currentBytes = found.Last.Bytes;
+        _tailOffset = found.TailOffset;
+        _lastIndex = found.LastIndex;
+        _endsWithShutdownMarker = found.EndedOrderly;
+        _appendedBytes = LogVerification.Replay(found, files, after, replay);
+    }
+
+    /// <summary>Makes a staged group durable, in a new segment if the group has reserved one.</summary>
+    public void Append(GroupBuffer buffer, StagedGroup group)
+    {
+        if (group.Spare is { } spare)
+        {
+            BeginSegment(spare);
+        }
+
+        Write(buffer.Seal(group, _seed, _lastIndex + 1), group.Records);
+    }
+
+    /// <summary>Appends the clean shutdown marker, an empty group, unless the log already ends with one.</summary>
+    public void MarkCleanShutdown()
+    {
+        if (!_endsWithShutdownMarker)
+        {
+            var marker = new byte[GroupHeader.Bytes];
+            GroupHeader.Seal(marker, _seed, _lastIndex + 1, bodyBytes: 0, records: 0);
+            Write(marker, records: 0);
+            _endsWithShutdownMarker = true;
+        }
+    }
+
+    /// <summary>Makes a spare the current segment. Its header is durable before the file gets a segment's name.</summary>
+    public void BeginSegment(SpareSegment spare)
+    {
+        var firstIndex = _lastIndex + 1;
+        var segment = new SegmentFile(SegmentFile.PathOf(directory, firstIndex), firstIndex, spare.File.Length);
+        var header = new byte[SegmentHeader.Bytes];
+        new SegmentHeader(logId, firstIndex, segment.Bytes).Write(header);
+        _current?.Dispose();
+        _current = spare.File;
+        _current.Write(header, 0);
+        _current.Flush();
+
+        // This replaces the previous segment if it has no records, which happens when it was too small for this one.
+        files.Rename(spare.Path, segment.Path);
+        files.SyncDirectory(directory);
+        _currentBytes = segment.Bytes;
+        _tailOffset = SegmentHeader.Bytes;
+        segments.Add(segment);
+    }
+
+    /// <summary>Requests the next segment once part of the current one is used. Until then, a new log starts quickly and stays small.</summary>
+    public void WantSpareIfDue()
+    {
+        if (_tailOffset >= _currentBytes / UsedBeforeNext)
+        {
+            spares.Want();
+        }
+    }
+
+    public void Dispose() => _current?.Dispose();
+
+    private void Write(ReadOnlySpan<byte> group, int records)
+    {
+        _current!.Write(group, _tailOffset);
+        _current.Flush();
+        _tailOffset += group.Length;
+        _endsWithShutdownMarker = false;
+        Volatile.Write(ref _appendedBytes, _appendedBytes + group.Length);
+        Volatile.Write(ref _lastIndex, _lastIndex + records);
+        WantSpareIfDue();
+    }
+}
