@@ -10,18 +10,18 @@ namespace Granary.Grains.KeyRanges;
 /// <param name="maxReading">The maximum number of responses that are read concurrently. A response's size is known only after it has been
 /// read.</param>
 /// <param name="maxWaiting">The maximum number of waiting responses. Further ones are rejected.</param>
-public sealed class ResponseBudget(long maxBytes, int maxReading, int maxWaiting = 1000)
+public sealed class ResponseBudget(long maxBytes, int maxReading, int maxWaiting = 1000) : IResponseBudget
 {
     /// <summary>A response of at most this many bytes is small.</summary>
     public const long SmallBytes = 1 << 20;
 
     // Arrays of this size are on the large object heap, where they are collected individually and not moved.
-    private const int PieceBytes = 1 << 20;
+    private const int ChunkBytes = 1 << 20;
     private const int MaxChunks = 32;
 
     private readonly Lock _gate = new();
     private readonly Stack<byte[]> _chunks = new();
-    private readonly LinkedList<(ResponseReservation Share, TaskCompletionSource Admitted)> _waiting = [];
+    private readonly LinkedList<(ResponseReservation Reservation, TaskCompletionSource Admitted)> _waiting = [];
     private long _bytes;
     private int _reading;
     private long _largeCount;
@@ -59,13 +59,13 @@ public sealed class ResponseBudget(long maxBytes, int maxReading, int maxWaiting
     {
         lock (_gate)
         {
-            if (bytes <= PieceBytes && _chunks.TryPop(out var chunk))
+            if (bytes <= ChunkBytes && _chunks.TryPop(out var chunk))
             {
                 return chunk;
             }
         }
 
-        return GC.AllocateUninitializedArray<byte>(Math.Max(bytes, PieceBytes));
+        return GC.AllocateUninitializedArray<byte>(Math.Max(bytes, ChunkBytes));
     }
 
     /// <summary>Takes back a chunk that is no longer referenced.</summary>
@@ -73,7 +73,7 @@ public sealed class ResponseBudget(long maxBytes, int maxReading, int maxWaiting
     {
         lock (_gate)
         {
-            if (chunk.Length == PieceBytes && _chunks.Count < MaxChunks)
+            if (chunk.Length == ChunkBytes && _chunks.Count < MaxChunks)
             {
                 _chunks.Push(chunk);
             }
@@ -107,7 +107,7 @@ public sealed class ResponseBudget(long maxBytes, int maxReading, int maxWaiting
 
     internal async Task WaitForAdmission(ResponseReservation reservation, CancellationToken cancellationToken)
     {
-        LinkedListNode<(ResponseReservation, TaskCompletionSource Admitted)> place;
+        LinkedListNode<(ResponseReservation, TaskCompletionSource Admitted)> node;
         lock (_gate)
         {
             if (TryAdmit(reservation))
@@ -120,11 +120,11 @@ public sealed class ResponseBudget(long maxBytes, int maxReading, int maxWaiting
                 throw new EtcdException(EtcdError.TooManyRequests);
             }
 
-            place = _waiting.AddLast((reservation, new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously)));
+            node = _waiting.AddLast((reservation, new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously)));
         }
 
-        using var leaving = cancellationToken.UnsafeRegister(_ => Leave(place, cancellationToken), null);
-        await place.Value.Admitted.Task;
+        using var registration = cancellationToken.UnsafeRegister(_ => CancelWait(node, cancellationToken), null);
+        await node.Value.Admitted.Task;
     }
 
     internal void Grow(ResponseReservation reservation, long bytes)
@@ -158,7 +158,7 @@ public sealed class ResponseBudget(long maxBytes, int maxReading, int maxWaiting
         }
     }
 
-    internal void Release(ResponseReservation reservation)
+    public void Release(ResponseReservation reservation)
     {
         lock (_gate)
         {
@@ -190,7 +190,7 @@ public sealed class ResponseBudget(long maxBytes, int maxReading, int maxWaiting
         while (HasSpace && _waiting.First is { } first)
         {
             _waiting.RemoveFirst();
-            Admit(first.Value.Share);
+            Admit(first.Value.Reservation);
             first.Value.Admitted.SetResult();
         }
     }
@@ -203,18 +203,18 @@ public sealed class ResponseBudget(long maxBytes, int maxReading, int maxWaiting
         (reservation.Bytes, reservation.IsReading) = (SmallBytes, true);
     }
 
-    private void Leave(LinkedListNode<(ResponseReservation, TaskCompletionSource Admitted)> place, CancellationToken cancellationToken)
+    private void CancelWait(LinkedListNode<(ResponseReservation, TaskCompletionSource Admitted)> node, CancellationToken cancellationToken)
     {
         lock (_gate)
         {
-            if (place.List is null)
+            if (node.List is null)
             {
                 return;
             }
 
-            _waiting.Remove(place);
+            _waiting.Remove(node);
         }
 
-        place.Value.Admitted.SetCanceled(cancellationToken);
+        node.Value.Admitted.SetCanceled(cancellationToken);
     }
 }
