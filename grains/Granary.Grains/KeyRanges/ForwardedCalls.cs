@@ -34,7 +34,7 @@ public sealed class ForwardedCalls
 
     /// <summary>Records that the current call's write is being executed.</summary>
     /// <exception cref="EtcdException">The call is a duplicate. Its caller has received the first response, or none.</exception>
-    public void MakeOnce()
+    public void RejectDuplicate()
     {
         if (RequestContext.Get(Key) is not Guid call)
         {

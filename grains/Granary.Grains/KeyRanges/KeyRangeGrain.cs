@@ -1,12 +1,6 @@
-using System.Diagnostics;
-using System.Diagnostics.Metrics;
-using Google.Protobuf;
-using Granary.Grains.Hosting;
 using Granary.Grains.Placement;
-using Granary.Grains.Tracing;
 using Granary.Mvcc.Auth;
 using Granary.Mvcc.Errors;
-using Granary.Mvcc.Evaluation;
 using Granary.Protos;
 using Granary.Replication.Commits;
 using Granary.Storage.Replicas;
@@ -16,62 +10,47 @@ using Orleans.GrainDirectory;
 namespace Granary.Grains.KeyRanges;
 
 /// <summary>
-/// Owns the writes of one range of the keyspace for one term of leadership. It takes the queued writes as a batch, evaluates them, appends
-/// them to the log and responds. Only one batch is in flight at a time.
+/// Owns the writes of one range of the keyspace for one term of leadership, and schedules the work on them: latches, large deletions and
+/// batches of queued writes.
 /// </summary>
+/// <remarks>
+/// The grain is reentrant, but only its pump commits, and at most one pump runs. So one batch is in flight at a time, and a latch is
+/// granted only when none is. Every write, local or forwarded, reaches the pump through the queue of the <see cref="LocalRangeWriter"/>.
+/// </remarks>
 [Reentrant, LeaderPlacement, GrainDirectory(HomeDirectory.OfTerms)]
 internal sealed class KeyRangeGrain : Grain, IKeyRangeGrain
 {
-    // After this many conflicts a batch is retried one request at a time, which removes the dependencies among its own requests.
-    private const int ConflictsBeforeSingles = 3;
-    private const int MaxConflicts = 100;
-
-    // The key-values of this many writes are being prefetched while one write is evaluated.
-    private const int PrefetchedWrites = 4;
-
-    private static readonly TimeSpan LongestBatch = TimeSpan.FromMinutes(10);
+    private static readonly TimeSpan MaxBatchDuration = TimeSpan.FromMinutes(10);
 
     // While a silo stops, its other grains may still have writes to make.
-    private static readonly TimeSpan LastWrites = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan ShutdownGracePeriod = TimeSpan.FromSeconds(1);
 
-    private readonly Replica _replica;
-    private readonly ICommitLog _log;
-    private readonly KeyRangeOptions _options;
-    private readonly KeyRangeMetrics _metrics;
     private readonly LocalRangeWriter _writer;
     private readonly LatchQueue _latches;
     private readonly LargeDeletionQueue _large;
+    private readonly BatchCommitter _committer;
     private readonly List<PendingWrite> _batch = [];
     private Task _pump = Task.CompletedTask;
-    private bool _isLeaving;
-    private long _term;
+    private bool _isDeactivating;
 
     public KeyRangeGrain(
         IGrainContext context, RangeWriters writers, Replica replica, ICommitLog log, LatchTable latches, KeyRangeOptions options, KeyRangeMetrics metrics)
     {
-        _replica = replica;
-        _log = log;
-        _options = options;
-        _metrics = metrics;
-        _writer = writers.Own(context.GrainId.Key.ToString()!);
+        var key = context.GrainId.Key.ToString()!;
+        _writer = writers.Own(key);
         _latches = new LatchQueue(latches, options.LatchCheckInterval);
         _large = new LargeDeletionQueue(replica, options.MaxBatchChanges, PumpIfIdle);
-    }
-
-    public override Task OnActivateAsync(CancellationToken cancellationToken)
-    {
-        _term = KeyRangeGrainKey.Term(this.GetPrimaryKeyString());
-        return Task.CompletedTask;
+        _committer = new BatchCommitter(KeyRangeGrainKey.Term(key), replica, log, _large, options, metrics);
     }
 
     public override async Task OnDeactivateAsync(DeactivationReason reason, CancellationToken cancellationToken)
     {
         if (reason.ReasonCode == DeactivationReasonCode.ShuttingDown)
         {
-            await Task.WhenAny(_pump, Task.Delay(LastWrites, CancellationToken.None));
+            await Task.WhenAny(_pump, Task.Delay(ShutdownGracePeriod, CancellationToken.None));
         }
 
-        _isLeaving = true;
+        _isDeactivating = true;
         FailIfStopping(reason);
         _large.Stop();
         _latches.FailAll(new EtcdException(EtcdError.Stopped));
@@ -106,7 +85,7 @@ internal sealed class KeyRangeGrain : Grain, IKeyRangeGrain
     public ValueTask Wake()
     {
         // Attach only after a call has arrived. Only then is this activation certain to be notified of its deactivation.
-        if (!_isLeaving)
+        if (!_isDeactivating)
         {
             _writer.Attach(QueuePump);
         }
@@ -152,7 +131,7 @@ internal sealed class KeyRangeGrain : Grain, IKeyRangeGrain
     {
         try
         {
-            await TakeAll();
+            await ProcessQueued();
         }
         catch (Exception exception)
         {
@@ -162,22 +141,22 @@ internal sealed class KeyRangeGrain : Grain, IKeyRangeGrain
     }
 
     /// <summary>Processes all queued work.</summary>
-    private async Task TakeAll()
+    private async Task ProcessQueued()
     {
         while (true)
         {
             if (!_latches.IsEmpty)
             {
-                await _latches.HoldStill();
-                _large.NoteAll();
+                await _latches.GrantNext();
+                _large.CheckAgainstHistory();
             }
 
             if (_large.TryTake(out var large))
             {
-                await Finish(large);
+                await _committer.Commit(large);
             }
 
-            if (_isLeaving)
+            if (_isDeactivating)
             {
                 if (_large.HasEvaluated)
                 {
@@ -190,154 +169,17 @@ internal sealed class KeyRangeGrain : Grain, IKeyRangeGrain
             _writer.Queue.TakeBatch(_batch);
             if (_batch.Count == 0)
             {
-                if (!_large.HasEvaluated && _latches.IsEmpty && _writer.Queue.TryRest())
+                if (!_large.HasEvaluated && _latches.IsEmpty && _writer.Queue.TryMarkIdle())
                 {
                     return;
                 }
 
                 continue;
             }
+
             // The grain receives no calls while it has work, and must not be collected as idle.
-            DelayDeactivation(LongestBatch);
-            await RunAll();
+            DelayDeactivation(MaxBatchDuration);
+            await _committer.Commit(_batch);
         }
-    }
-
-    /// <summary>Processes all writes of the batch.</summary>
-    private async Task RunAll()
-    {
-        var max = int.MaxValue;
-        while (_batch.Count > 0)
-        {
-            try
-            {
-                _batch.RemoveRange(0, await Run(_batch, max, evaluatesLarge: false));
-            }
-            catch (EtcdException exception) when (exception.Error == EtcdError.RequestTooLarge && max > 1)
-            {
-                // Not every write is too large. Retry them one by one, so that only the oversized one fails.
-                max = 1;
-            }
-            catch (EtcdException exception) when (exception.Error == EtcdError.RequestTooLarge)
-            {
-                _batch[0].Fail(exception);
-                _batch.RemoveAt(0);
-                max = int.MaxValue;
-            }
-            catch (Exception exception)
-            {
-                foreach (var write in _batch)
-                {
-                    write.Fail(exception);
-                }
-
-                _batch.Clear();
-            }
-        }
-    }
-
-    /// <summary>Evaluates and commits writes from the start of the list. Returns the number of writes processed.</summary>
-    private async Task<int> Run(List<PendingWrite> batch, int maxWrites, bool evaluatesLarge)
-    {
-        for (var conflicts = 0; conflicts < MaxConflicts; conflicts++)
-        {
-            var start = Stopwatch.GetTimestamp();
-            using var view = _replica.View();
-            var evaluation = new BatchEvaluation(view, evaluatesLarge, _options.MaxBatchChanges);
-            List<ActivityContext>? sampled = null;
-            List<PendingWrite>? large = null;
-            var max = conflicts < ConflictsBeforeSingles ? Math.Min(batch.Count, maxWrites) : 1;
-            var (count, prefetched) = (0, 0);
-            while (count < max && evaluation.ChangeCount < _options.MaxBatchChanges && evaluation.SupersededBytes < _options.MaxBatchBytes)
-            {
-                for (; prefetched < Math.Min(count + PrefetchedWrites, max); prefetched++)
-                {
-                    ReplacedVersions.Prefetch(view, batch[prefetched].Request);
-                }
-
-                var write = batch[count++];
-                if (!write.TryEvaluate(evaluation))
-                {
-                    (large ??= []).Add(write);
-                }
-                else if (write.Trace != default)
-                {
-                    (sampled ??= []).Add(write.Trace);
-                }
-            }
-
-            var evaluated = Stopwatch.GetTimestamp();
-            _metrics.BatchRequests.Record(batch.Count);
-            _metrics.Evaluation.Record(Stopwatch.GetElapsedTime(start, evaluated).TotalSeconds);
-
-            // A request that changed nothing may have read what this batch is about to write, so all responses wait for the commit.
-            if (evaluation.IsIdle
-                || await _log.Append(new CommitBatch(evaluation, view.State.AppliedIndex, _term, view.State.Ranges!.Version, null, sampled ?? [])) == AppendOutcome.Committed)
-            {
-                _metrics.Commit.Record(Stopwatch.GetElapsedTime(evaluated).TotalSeconds);
-                _large.Note(evaluation);
-                for (var i = 0; i < count; i++)
-                {
-                    if (large?.Contains(batch[i]) != true)
-                    {
-                        batch[i].Respond();
-                    }
-                }
-
-                large?.ForEach(_large.Add);
-                _large.Evaluate();
-                return count;
-            }
-
-            _metrics.Refused.Add(1);
-        }
-
-        throw new EtcdException(EtcdError.Timeout);
-    }
-
-    /// <summary>Commits an evaluated large deletion between two batches, or re-evaluates it if they have changed its read set.</summary>
-    private async Task Finish(LargeDeletion large)
-    {
-        var write = large.Write;
-        using (large)
-        {
-            try
-            {
-                if (large.Evaluation.IsIdle || (!large.IsOutdated && await Append(large)))
-                {
-                    write.Respond();
-                    return;
-                }
-
-                _metrics.Refused.Add(1);
-                if (++write.Attempts < LargeDeletion.MaxAttempts)
-                {
-                    _large.Add(write);
-                    _large.Evaluate();
-                }
-                else
-                {
-                    await Run([write], 1, evaluatesLarge: true);
-                }
-            }
-            catch (Exception exception)
-            {
-                write.Fail(exception);
-            }
-        }
-    }
-
-    private async Task<bool> Append(LargeDeletion large)
-    {
-        var state = large.View.State;
-        var batch = new CommitBatch(
-            large.Evaluation, state.AppliedIndex, _term, state.Ranges!.Version, null, large.Write.Trace == default ? [] : [large.Write.Trace]);
-        if (await _log.Append(batch) != AppendOutcome.Committed)
-        {
-            return false;
-        }
-
-        _large.Note(large.Evaluation);
-        return true;
     }
 }

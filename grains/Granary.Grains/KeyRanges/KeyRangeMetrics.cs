@@ -17,7 +17,7 @@ public sealed class KeyRangeMetrics
         Queued = meter.CreateUpDownCounter<int>("granary.writes.queued", description: "Writes waiting for their batch.");
         Dropped = meter.CreateCounter<int>("granary.writes.dropped", description: "Canceled writes removed from the queue before evaluation.");
         Cancelled = meter.CreateCounter<int>("granary.writes.cancelled", description: "Writes canceled by their caller while waiting.");
-        Refused = meter.CreateCounter<int>("granary.batches.refused", description: "Batches that conflicted in the commit log and were re-evaluated.");
+        Conflicts = meter.CreateCounter<int>("granary.batches.refused", description: "Batches that conflicted in the commit log and were re-evaluated.");
         BatchRequests = meter.CreateHistogram<int>("granary.batch.requests", description: "Requests per batch.");
         Evaluation = meter.CreateHistogram<double>("granary.batch.evaluation.duration", "s", "Time to evaluate all requests of a batch.");
         Commit = meter.CreateHistogram<double>("granary.batch.commit.duration", "s", "Time from the evaluation of a batch to its commit, including queueing.");
@@ -35,7 +35,7 @@ public sealed class KeyRangeMetrics
 
     internal Counter<int> Cancelled { get; }
 
-    internal Counter<int> Refused { get; }
+    internal Counter<int> Conflicts { get; }
 
     internal Histogram<int> BatchRequests { get; }
 

@@ -52,7 +52,7 @@ internal sealed class KeyRangeReaderGrain(Replica replica, ScanSlots slots, KeyR
             }
         }
 
-        return new(GoOn(view, evaluation, reservation, start, cancellationToken));
+        return new(ContinueScan(view, evaluation, reservation, start, cancellationToken));
     }
 
     public ValueTask<RangeChunk> ReadChunk(RangeRequest request, Caller caller, ByteString from, int maxKeyValues, CancellationToken cancellationToken)
@@ -79,7 +79,7 @@ internal sealed class KeyRangeReaderGrain(Replica replica, ScanSlots slots, KeyR
             }
         }
 
-        return new(GoOn(evaluation, cancellationToken));
+        return new(ContinueScan(evaluation, cancellationToken));
     }
 
     public ValueTask<TxnResponse?> Txn(TxnRequest request, Caller caller, ResponseReservation? reservation, CancellationToken cancellationToken)
@@ -129,7 +129,7 @@ internal sealed class KeyRangeReaderGrain(Replica replica, ScanSlots slots, KeyR
             },
             cancellationToken));
 
-    private async Task<RangeResponse?> GoOn(
+    private async Task<RangeResponse?> ContinueScan(
         ReplicaView view, RangeEvaluation evaluation, ResponseReservation? reservation, long start, CancellationToken cancellationToken)
     {
         using (view)
@@ -162,7 +162,7 @@ internal sealed class KeyRangeReaderGrain(Replica replica, ScanSlots slots, KeyR
         }
     }
 
-    private async Task<RangeChunk> GoOn(ChunkEvaluation evaluation, CancellationToken cancellationToken)
+    private async Task<RangeChunk> ContinueScan(ChunkEvaluation evaluation, CancellationToken cancellationToken)
     {
         using (evaluation)
         {

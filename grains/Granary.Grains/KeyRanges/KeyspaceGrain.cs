@@ -38,7 +38,7 @@ internal sealed class KeyspaceGrain(
     public async ValueTask<CompactionResponse> Compact(CompactionRequest request, Caller caller, CancellationToken cancellationToken)
     {
         await log.ConfirmLeadership(cancellationToken);
-        forwarded.MakeOnce();
+        forwarded.RejectDuplicate();
         var state = replica.State;
         EtcdException.ThrowIf(AccessRules.CheckAdmin(state.Auth, caller) ?? (state.HasAlarm(AlarmType.Corrupt) ? EtcdError.Corrupt : null));
 
@@ -70,7 +70,7 @@ internal sealed class KeyspaceGrain(
     public async ValueTask<long> ChangeAuth(AuthRequest request, ByteString hash, Caller caller, CancellationToken cancellationToken)
     {
         await log.ConfirmLeadership(cancellationToken);
-        forwarded.MakeOnce();
+        forwarded.RejectDuplicate();
         var message = request.Message;
         await log.ChangeAuth(auth => AuthRules.Evaluate(auth, caller, message, hash));
         return replica.State.AppliedIndex;
@@ -82,7 +82,7 @@ internal sealed class KeyspaceGrain(
     {
         var term = KeyRangeGrainKey.Term(this.GetPrimaryKeyString());
         await log.Admit(request, cancellationToken);
-        forwarded.MakeOnce();
+        forwarded.RejectDuplicate();
         using var write = new PendingWrite(request, caller, 0, GrainTrace.Caller(), metrics, cancellationToken, reservation);
         for (var conflicts = 0; conflicts < MaxConflicts; conflicts++)
         {
@@ -140,7 +140,7 @@ internal sealed class KeyspaceGrain(
                 latches.Close(latch);
             }
 
-            metrics.Refused.Add(1);
+            metrics.Conflicts.Add(1);
         }
 
         throw new EtcdException(EtcdError.Timeout);
@@ -162,7 +162,7 @@ internal sealed class KeyspaceGrain(
     {
         using (var now = replica.View())
         {
-            large.Note(now);
+            large.CheckOverlap(now);
         }
 
         return !large.IsOutdated && await TryCommit(large.Write, large.Evaluation, large.View, term, latch);

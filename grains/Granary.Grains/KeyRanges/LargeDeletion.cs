@@ -15,7 +15,7 @@ namespace Granary.Grains.KeyRanges;
 /// </para>
 /// <para>
 /// The invariant is that the keys to delete have not changed between the snapshot and the commit. For a key range, the grain reports every
-/// write committed in the meantime to <c>Note</c>, which marks the deletion as outdated if the write may overlap it. This check is
+/// write committed in the meantime to <c>CheckOverlap</c>, which marks the deletion as outdated if the write may overlap it. This check is
 /// conservative: another bulk deletion, or history that is compacted or too long to scan, counts as an overlap. For a lease revocation, the
 /// sequencer detects changes to the lease's keys instead.
 /// </para>
@@ -30,7 +30,7 @@ internal sealed class LargeDeletion : IDisposable
     public const int MaxAttempts = 3;
 
     // The most changes to scan while the range waits. If there are more, the deletion is re-evaluated.
-    private const int MaxLooked = 20_000;
+    private const int MaxScanned = 20_000;
 
     private readonly KeyRange? _keys;
 
@@ -58,7 +58,7 @@ internal sealed class LargeDeletion : IDisposable
     /// <summary>
     /// Checks a batch committed since the snapshot for an overlap. A bulk deletion lists no keys, so it always counts as one.
     /// </summary>
-    public void Note(BatchEvaluation written)
+    public void CheckOverlap(BatchEvaluation written)
     {
         if (_keys is { } keys && !IsOutdated)
         {
@@ -67,13 +67,13 @@ internal sealed class LargeDeletion : IDisposable
     }
 
     /// <summary>Checks all changes since the snapshot for an overlap, including cross-range writes.</summary>
-    public void Note(ReplicaView now)
+    public void CheckOverlap(ReplicaView now)
     {
         if (_keys is { } keys && !IsOutdated)
         {
-            var looked = 0;
+            var scanned = 0;
             IsOutdated = now.CompactedRevision > View.Revision
-                || now.Events(View.Revision + 1, now.Revision).Any(change => ++looked > MaxLooked || keys.Contains(change.ChangedKey));
+                || now.Events(View.Revision + 1, now.Revision).Any(change => ++scanned > MaxScanned || keys.Contains(change.ChangedKey));
         }
     }
 

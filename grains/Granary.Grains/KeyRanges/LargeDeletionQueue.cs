@@ -80,26 +80,26 @@ internal sealed class LargeDeletionQueue(Replica replica, int listedDeletions, A
     }
 
     /// <summary>Checks the deletions in progress against a committed batch.</summary>
-    public void Note(BatchEvaluation written)
+    public void CheckOverlap(BatchEvaluation written)
     {
         if (_evaluating.Count + _evaluated.Count > 0)
         {
             foreach (var large in _evaluating.Concat(_evaluated))
             {
-                large.Note(written);
+                large.CheckOverlap(written);
             }
         }
     }
 
     /// <summary>Checks the deletions in progress against the replica's history, for writes that did not pass through this grain.</summary>
-    public void NoteAll()
+    public void CheckAgainstHistory()
     {
         if (_evaluating.Count + _evaluated.Count > 0)
         {
             using var now = replica.View();
             foreach (var large in _evaluating.Concat(_evaluated))
             {
-                large.Note(now);
+                large.CheckOverlap(now);
             }
         }
     }

@@ -31,7 +31,7 @@ internal sealed class LatchQueue(LatchTable latches, TimeSpan checkInterval)
     }
 
     /// <summary>Grants the range to the first in the queue, and waits until it is released or expires.</summary>
-    public async Task HoldStill()
+    public async Task GrantNext()
     {
         var holder = _requests.Peek();
         if (holder.CancellationToken.IsCancellationRequested)

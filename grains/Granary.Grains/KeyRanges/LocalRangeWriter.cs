@@ -42,7 +42,7 @@ internal sealed class LocalRangeWriter(
     {
         // The order matters: a caller that still wakes the old activation has already enqueued its write.
         _wakeActivation = null;
-        if (!queue.TryRest())
+        if (!queue.TryMarkIdle())
         {
             _ = Wake();
         }
@@ -55,7 +55,7 @@ internal sealed class LocalRangeWriter(
     {
         await log.Admit(request, cancellationToken);
         ReplacedVersions.Preload(replica, request);
-        forwarded.MakeOnce();
+        forwarded.RejectDuplicate();
         using var write = new PendingWrite(request, caller, sizeBytes, GrainTrace.Caller(), metrics, cancellationToken, reservation);
         if (queue.Enqueue(write))
         {

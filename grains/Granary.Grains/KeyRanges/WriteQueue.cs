@@ -11,14 +11,14 @@ internal sealed class WriteQueue(int maxRequests, long maxBytes, int maxBatchByt
     private readonly Lock _gate = new();
     private readonly Queue<PendingWrite> _waiting = new();
     private long _bytes;
-    private bool _rests = true;
+    private bool _isIdle = true;
 
     /// <summary>Adds a write.</summary>
     /// <returns>Whether the grain is idle, so that the caller must wake it.</returns>
     /// <exception cref="EtcdException">The queue is full.</exception>
     public bool Enqueue(PendingWrite write)
     {
-        bool rests;
+        bool wasIdle;
         lock (_gate)
         {
             if (_waiting.Count >= maxRequests || _bytes >= maxBytes)
@@ -28,19 +28,19 @@ internal sealed class WriteQueue(int maxRequests, long maxBytes, int maxBatchByt
 
             _waiting.Enqueue(write);
             _bytes += write.SizeBytes;
-            (rests, _rests) = (_rests, false);
+            (wasIdle, _isIdle) = (_isIdle, false);
         }
 
         metrics.Queued.Add(1);
-        return rests;
+        return wasIdle;
     }
 
     /// <summary>Marks the grain as idle until it is woken. Returns false if writes are queued.</summary>
-    public bool TryRest()
+    public bool TryMarkIdle()
     {
         lock (_gate)
         {
-            return _rests = _waiting.Count == 0;
+            return _isIdle = _waiting.Count == 0;
         }
     }
 
@@ -81,7 +81,7 @@ internal sealed class WriteQueue(int maxRequests, long maxBytes, int maxBatchByt
             writes = [.. _waiting];
             _waiting.Clear();
             _bytes = 0;
-            _rests = true;
+            _isIdle = true;
         }
 
         metrics.Queued.Add(-writes.Length);

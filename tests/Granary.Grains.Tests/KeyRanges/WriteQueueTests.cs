@@ -41,7 +41,7 @@ public sealed class WriteQueueTests
                 batch.ForEach(write => write.Fail(answer));
                 batch.Clear();
             }
-            while (!queue.TryRest());
+            while (!queue.TryMarkIdle());
         }
     }
 
