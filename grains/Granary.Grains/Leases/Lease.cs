@@ -3,6 +3,9 @@ namespace Granary.Grains.Leases;
 /// <summary>The timer of one lease.</summary>
 internal sealed class Lease(long id, long ttlSeconds)
 {
+    /// <summary>A client could hardly renew a shorter lease in time. This is etcd's minimum at its default election timeout.</summary>
+    public const long MinTtlSeconds = 2;
+
     public long Id => id;
 
     public long TtlSeconds => ttlSeconds;
@@ -14,7 +17,7 @@ internal sealed class Lease(long id, long ttlSeconds)
     public bool HasExpired { get; set; }
 
     /// <summary>Whether a failure to revoke the lease has been logged.</summary>
-    public bool IsStuck { get; set; }
+    public bool IsFailureLogged { get; set; }
 
     public bool IsGone { get; set; }
 }

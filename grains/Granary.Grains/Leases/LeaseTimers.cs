@@ -5,11 +5,11 @@ namespace Granary.Grains.Leases;
 /// reaches the top. Time is monotonic, and does not advance while the clock goes unchecked: a paused process or machine could not accept
 /// renewals, so its leases are not charged for that time.
 /// </summary>
-/// <remarks>The owner must call <see cref="Look"/> twice within each <see cref="LongestUnseen"/>.</remarks>
+/// <remarks>The owner must call <see cref="CheckClock"/> twice within each <see cref="PauseThreshold"/>.</remarks>
 internal sealed class LeaseTimers(TimeProvider time, LeaseMetrics metrics)
 {
     /// <summary>A longer gap between two clock checks counts as a pause, in which leases do not age.</summary>
-    public static readonly TimeSpan LongestUnseen = TimeSpan.FromSeconds(1);
+    public static readonly TimeSpan PauseThreshold = TimeSpan.FromSeconds(1);
 
     // This many removed leases may stay in the heap, regardless of the number of live ones.
     private const int MaxGone = 1000;
@@ -19,7 +19,7 @@ internal sealed class LeaseTimers(TimeProvider time, LeaseMetrics metrics)
     // Ordered by each lease's deadline when it was enqueued, which is never later than its current deadline.
     private readonly PriorityQueue<Lease, long> _queue = new();
 
-    private long _seen = time.GetTimestamp();
+    private long _lastChecked = time.GetTimestamp();
 
     // The length of all pauses, in ticks of the clock.
     private long _paused;
@@ -32,14 +32,14 @@ internal sealed class LeaseTimers(TimeProvider time, LeaseMetrics metrics)
     public IEnumerable<Lease> All => _leases.Values;
 
     /// <summary>Checks the clock, as every operation that uses the time also does.</summary>
-    public void Look() => Now();
+    public void CheckClock() => Now();
 
     /// <summary>Counts the time since the last clock check as a pause, because no client can renew a lease at the moment.</summary>
-    public void StandStill()
+    public void RecordPause()
     {
         var now = time.GetTimestamp();
-        _paused += now - _seen;
-        _seen = now;
+        _paused += now - _lastChecked;
+        _lastChecked = now;
     }
 
     /// <summary>Gives all unexpired leases their full TTL.</summary>
@@ -125,7 +125,7 @@ internal sealed class LeaseTimers(TimeProvider time, LeaseMetrics metrics)
     }
 
     /// <summary>Requeues an expired lease that could not be revoked.</summary>
-    public void Release(Lease lease) => _queue.Enqueue(lease, lease.Deadline);
+    public void Requeue(Lease lease) => _queue.Enqueue(lease, lease.Deadline);
 
     /// <summary>The time until the next lease may expire.</summary>
     public TimeSpan? UntilNext() =>
@@ -141,12 +141,12 @@ internal sealed class LeaseTimers(TimeProvider time, LeaseMetrics metrics)
     private long Now()
     {
         var now = time.GetTimestamp();
-        if (time.GetElapsedTime(_seen, now) > LongestUnseen)
+        if (time.GetElapsedTime(_lastChecked, now) > PauseThreshold)
         {
-            _paused += now - _seen;
+            _paused += now - _lastChecked;
         }
 
-        _seen = now;
+        _lastChecked = now;
         return now - _paused;
     }
 }

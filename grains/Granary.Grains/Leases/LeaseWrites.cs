@@ -25,7 +25,7 @@ internal sealed class LeaseWrites(Replica replica, IGrainFactory grains, RangeWr
     /// <summary>
     /// Revokes a lease on behalf of a caller. The revocation is not shared, because this caller's permissions must not determine the outcome for others.
     /// </summary>
-    public async Task<LeaseRevokeResponse> End(long id, Caller caller)
+    public async Task<LeaseRevokeResponse> Revoke(long id, Caller caller)
     {
         // By the time the revocation completes, another lease may have the same ID.
         var lease = timers.Find(id);
@@ -61,22 +61,22 @@ internal sealed class LeaseWrites(Replica replica, IGrainFactory grains, RangeWr
     }
 
     /// <summary>Revokes an expired lease, or joins the revocation in progress.</summary>
-    public Task<LeaseRevokeResponse> EndExpired(long id)
+    public Task<LeaseRevokeResponse> RevokeExpired(long id)
     {
         if (!_running.TryGetValue(id, out var running))
         {
-            _running.Add(id, running = EndShared(id));
+            _running.Add(id, running = RevokeShared(id));
         }
 
         return running;
     }
 
     /// <summary>Waits until an expired lease has been revoked, by any caller.</summary>
-    public async Task AwaitEnd(long id)
+    public async Task WaitForRevocation(long id)
     {
         try
         {
-            await EndExpired(id);
+            await RevokeExpired(id);
         }
         catch (EtcdException exception) when (exception.Error is var error
             && (error == EtcdError.LeaseNotFound || error == EtcdError.NoSpace || error == EtcdError.Corrupt || error == EtcdError.TooManyRequests))
@@ -86,7 +86,7 @@ internal sealed class LeaseWrites(Replica replica, IGrainFactory grains, RangeWr
         }
     }
 
-    private async Task<LeaseRevokeResponse> EndShared(long id)
+    private async Task<LeaseRevokeResponse> RevokeShared(long id)
     {
         // Yield so that the task is added to the table before it can be removed.
         await Task.Yield();
@@ -96,7 +96,7 @@ internal sealed class LeaseWrites(Replica replica, IGrainFactory grains, RangeWr
         GrainTrace.LeaveRequest();
         try
         {
-            return await End(id, Caller.Server);
+            return await Revoke(id, Caller.Server);
         }
         finally
         {

@@ -40,18 +40,18 @@ public sealed class LeaseTimersTests
                         break;
                     case 3:
                         // Nobody looks: the leases do not age.
-                        var pause = LeaseTimers.LongestUnseen + TimeSpan.FromMilliseconds(seconds * seconds * 100);
+                        var pause = LeaseTimers.PauseThreshold + TimeSpan.FromMilliseconds(seconds * seconds * 100);
                         time.Advance(pause);
                         deadlines = deadlines.ToDictionary(entry => entry.Key, entry => entry.Value + pause);
                         paused += pause;
-                        timers.Look();
+                        timers.CheckClock();
                         Assert.Equal(paused, timers.Paused);
                         break;
                     default:
                         for (var half = 0; half < seconds; half++)
                         {
-                            time.Advance(LeaseTimers.LongestUnseen / 2);
-                            timers.Look();
+                            time.Advance(LeaseTimers.PauseThreshold / 2);
+                            timers.CheckClock();
                         }
 
                         var due = deadlines.Where(entry => entry.Value <= time.GetUtcNow()).Select(entry => entry.Key).Order().ToList();
@@ -86,11 +86,11 @@ public sealed class LeaseTimersTests
         timers.Add(1, 3);
         for (var i = 0; i < 100; i++)
         {
-            time.Advance(LeaseTimers.LongestUnseen / 2);
-            timers.StandStill();
+            time.Advance(LeaseTimers.PauseThreshold / 2);
+            timers.RecordPause();
         }
 
-        time.Advance(LeaseTimers.LongestUnseen);
+        time.Advance(LeaseTimers.PauseThreshold);
         Assert.Null(timers.TakeExpired());
         Assert.Equal(TimeSpan.FromSeconds(2), timers.Remaining(timers.Find(1)!));
         timers.RenewAll();
@@ -115,7 +115,7 @@ public sealed class LeaseTimersTests
         var time = new FakeTimeProvider();
         var timers = new LeaseTimers(time, NoMetrics.Leases);
         timers.Add(1, 9_000_000_000);
-        time.Advance(LeaseTimers.LongestUnseen);
+        time.Advance(LeaseTimers.PauseThreshold);
         Assert.Null(timers.TakeExpired());
         Assert.True(timers.Remaining(timers.Find(1)!) > TimeSpan.FromDays(80_000));
     }
