@@ -11,7 +11,7 @@ namespace Granary.Grains.Hosting;
 
 /// <summary>Owns the removal of compacted history on this silo: in steps, with pauses, until the replica's compacted revision is reached.</summary>
 public sealed partial class CompactionWorker(
-    Replica replica, HistoryPin hold, KeyRangeOptions options, TimeProvider time, ILogger<CompactionWorker> logger) : BackgroundService
+    Replica replica, HistoryPin pin, KeyRangeOptions options, TimeProvider time, ILogger<CompactionWorker> logger) : BackgroundService
 {
     // How long a compaction waits after it finds the disk full.
     private static readonly TimeSpan FullDiskWait = TimeSpan.FromSeconds(1);
@@ -53,7 +53,7 @@ public sealed partial class CompactionWorker(
 
     protected override async Task ExecuteAsync(CancellationToken stoppingToken)
     {
-        replica.MayRemove = hold.TryRemove;
+        replica.MayRemove = pin.TryRemove;
         while (!stoppingToken.IsCancellationRequested)
         {
             try
@@ -87,7 +87,7 @@ public sealed partial class CompactionWorker(
             try
             {
                 var target = replica.State.CompactedRevision;
-                if (hold.TryRemove(target) && Step(target))
+                if (pin.TryRemove(target) && Step(target))
                 {
                     break;
                 }

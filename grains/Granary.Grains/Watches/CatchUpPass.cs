@@ -48,15 +48,15 @@ internal sealed class CatchUpPass(int maxChanges)
 
     /// <summary>Scans history. It reads no mutable state of the hub.</summary>
     /// <param name="replica">The replica whose history is read.</param>
-    /// <param name="hold">Tracks the compacted history that is still pinned for pending catch-ups.</param>
-    public void Run(Replica replica, HistoryPin hold)
+    /// <param name="pin">Tracks the compacted history that is still pinned for pending catch-ups.</param>
+    public void Run(Replica replica, HistoryPin pin)
     {
         using var view = replica.View();
         CompactedRevision = view.CompactedRevision;
 
         // Checked after opening the view: history that is still kept now is in the view.
         var next = _parts[0].Place.Revision;
-        var readable = _pinsHistory && hold.IsKept(next) ? Math.Min(next - 1, view.CompactedRevision) : view.CompactedRevision;
+        var readable = _pinsHistory && pin.IsKept(next) ? Math.Min(next - 1, view.CompactedRevision) : view.CompactedRevision;
         var index = new KeyRangeIndex<List<Part>>();
         EventPlace? from = null;
         foreach (var part in _parts)
@@ -78,25 +78,25 @@ internal sealed class CatchUpPass(int maxChanges)
     private void Read(ReplicaView view, EventPlace place, long readable, KeyRangeIndex<List<Part>> index)
     {
         var matches = new List<List<Part>>();
-        var (looked, bytes) = (0, 0);
+        var (scanned, bytes) = (0, 0);
 
         // The counters at the start of the current revision, and whether the pass was cut within it.
-        var (lookedBefore, bytesBefore, isCut) = (0, 0, false);
+        var (scannedBefore, bytesBefore, isCut) = (0, 0, false);
         var isFull = false;
         foreach (var change in readable < view.CompactedRevision ? view.Events(place, view.Revision) : view.WatchedEvents(place, view.Revision))
         {
             if (change.Revision != place.Revision)
             {
                 place = new EventPlace(change.Revision);
-                if (looked >= maxChanges || bytes >= MaxBytes || isFull)
+                if (scanned >= maxChanges || bytes >= MaxBytes || isFull)
                 {
                     Complete(place);
                     return;
                 }
 
-                (lookedBefore, bytesBefore, isCut) = (looked, bytes, false);
+                (scannedBefore, bytesBefore, isCut) = (scanned, bytes, false);
             }
-            else if (!isCut && (looked - lookedBefore >= maxChanges || bytes - bytesBefore >= MaxBytes))
+            else if (!isCut && (scanned - scannedBefore >= maxChanges || bytes - bytesBefore >= MaxBytes))
             {
                 isCut = true;
                 if (Cut(place))
@@ -105,7 +105,7 @@ internal sealed class CatchUpPass(int maxChanges)
                 }
             }
 
-            looked++;
+            scanned++;
             var here = new EventPlace(change.Revision, change.Sub);
             index.FindContaining(change.ChangedKey, matches);
             Event? full = null;

@@ -23,7 +23,7 @@ public sealed class HistoryPin(TimeProvider time)
     /// <param name="position">The last revision delivered, or null if there is no hub.</param>
     /// <param name="pinned">The oldest revision that a pending catch-up pins, or null if there is none.</param>
     /// <param name="steps">Increases whenever a watcher that pins history makes progress, or a watcher starts to pin it.</param>
-    public void Note(long? position, long? pinned, long steps)
+    public void Update(long? position, long? pinned, long steps)
     {
         lock (_gate)
         {

@@ -17,7 +17,7 @@ internal sealed class ProgressReports(IReadOnlyDictionary<long, WatchStream> str
     /// <param name="ofStream">True for a requested notification that covers all watchers; false for one to each idle watcher that enabled
     /// them.</param>
     /// <param name="position">The live group's position.</param>
-    public void Tell(long stream, long revision, bool ofStream, long position)
+    public void Report(long stream, long revision, bool ofStream, long position)
     {
         var progress = new Due(stream, revision, ofStream);
         if (!TryNotify(progress, position))

@@ -19,7 +19,7 @@ internal sealed partial class WatchHubGrain(
     Replica replica,
     ILeadership leadership,
     WatchStreams streams,
-    HistoryPin hold,
+    HistoryPin pin,
     WatchDemand demand,
     ILocalSiloDetails silo,
     WatchMetrics metrics,
@@ -51,7 +51,7 @@ internal sealed partial class WatchHubGrain(
         }
 
         demand.Begin();
-        NotePosition();
+        PublishPosition();
         this.RegisterGrainTimer(Check, CheckInterval, CheckInterval);
     }
 
@@ -65,7 +65,7 @@ internal sealed partial class WatchHubGrain(
 
         _isDeactivated = true;
         await _catchUp;
-        hold.Note(null, null, 0);
+        pin.Update(null, null, 0);
     }
 
     public ValueTask Create(long stream, WatchCreateRequest request, Caller caller)
@@ -89,7 +89,7 @@ internal sealed partial class WatchHubGrain(
     {
         if (streams.SendBuffer(stream) is { } sendBuffer)
         {
-            _hub.Refuse(stream, sendBuffer, reason, replica.State.Revision);
+            _hub.Reject(stream, sendBuffer, reason, replica.State.Revision);
         }
 
         return default;
@@ -97,6 +97,8 @@ internal sealed partial class WatchHubGrain(
 
     public ValueTask Cancel(long stream, long watchId)
     {
+        // This may requeue watchers that waited for the canceled one's fragments, but need not start a catch-up. Between two fragments a
+        // watcher is either unsynced, so the catch-up loop is running, or stalled on a full send buffer, whose reader will call Resume.
         _hub.Cancel(stream, watchId, replica.State.Revision);
         return default;
     }
@@ -133,7 +135,7 @@ internal sealed partial class WatchHubGrain(
             _hub.Deliver(item.Item);
         }
 
-        NotePosition();
+        PublishPosition();
         CatchUpIfIdle();
         return Task.CompletedTask;
     }
@@ -145,10 +147,10 @@ internal sealed partial class WatchHubGrain(
         return Task.CompletedTask;
     }
 
-    private void NotePosition()
+    private void PublishPosition()
     {
-        streams.NoteDelivered(_hub.Position);
-        hold.Note(_hub.Position, _hub.PinnedRevision(), _hub.PendingSteps);
+        streams.RecordDelivered(_hub.Position);
+        pin.Update(_hub.Position, _hub.Pins.OldestRevision(), _hub.Pins.Steps);
     }
 
     private void CatchUpIfIdle()
@@ -165,9 +167,9 @@ internal sealed partial class WatchHubGrain(
         {
             try
             {
-                await Task.Run(() => pass.Run(replica, hold));
+                await Task.Run(() => pass.Run(replica, pin));
                 _hub.Complete(pass);
-                NotePosition();
+                PublishPosition();
             }
             catch (Exception exception)
             {
@@ -190,9 +192,9 @@ internal sealed partial class WatchHubGrain(
     {
         if (_hub.Position == _checkedPosition && _hub.Position < _checkedRevision)
         {
-            Log.StreamStandsStill(logger, _hub.Position, _checkedRevision);
-            _hub.GoOnWithoutStream(_checkedRevision);
-            NotePosition();
+            Log.StreamStalled(logger, _hub.Position, _checkedRevision);
+            _hub.AdvanceWithoutStream(_checkedRevision);
+            PublishPosition();
             CatchUpIfIdle();
         }
 
@@ -217,7 +219,7 @@ internal sealed partial class WatchHubGrain(
         public static partial void StreamFailed(ILogger logger, Exception exception);
 
         [LoggerMessage(3, LogLevel.Warning, "The commit stream is stalled at revision {Position} while the store is at {Revision}; resuming from history.")]
-        public static partial void StreamStandsStill(ILogger logger, long position, long revision);
+        public static partial void StreamStalled(ILogger logger, long position, long revision);
 
         [LoggerMessage(2, LogLevel.Error, "Could not catch up lagging watchers; retrying.")]
         public static partial void PassFailed(ILogger logger, Exception exception);

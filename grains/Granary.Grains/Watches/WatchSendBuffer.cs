@@ -26,7 +26,7 @@ public sealed class WatchSendBuffer(int capacityBytes, bool requiresLeader)
     private readonly Queue<OutgoingResponse> _held = new();
 
     // Set when events were rejected. The sender notifies the hub once it has freed capacity.
-    private bool _turnedAway;
+    private bool _hasRejected;
 
     public bool RequiresLeader => requiresLeader;
 
@@ -111,7 +111,7 @@ public sealed class WatchSendBuffer(int capacityBytes, bool requiresLeader)
                 return false;
             }
 
-            _turnedAway |= _bytes >= capacityBytes;
+            _hasRejected |= _bytes >= capacityBytes;
             return _bytes < capacityBytes;
         }
     }
@@ -164,8 +164,8 @@ public sealed class WatchSendBuffer(int capacityBytes, bool requiresLeader)
             }
 
             hasMore = _waiting.Count > 0;
-            hasSpaceAgain = _turnedAway && _bytes <= capacityBytes / 2;
-            _turnedAway &= !hasSpaceAgain;
+            hasSpaceAgain = _hasRejected && _bytes <= capacityBytes / 2;
+            _hasRejected &= !hasSpaceAgain;
             return true;
         }
     }

@@ -36,7 +36,7 @@ public sealed class WatchStreams(WatchMetrics metrics)
         }
     }
 
-    internal void NoteDelivered(long revision) => Volatile.Write(ref _delivered, revision);
+    internal void RecordDelivered(long revision) => Volatile.Write(ref _delivered, revision);
 
     internal WatchSendBuffer? SendBuffer(long stream) => _sendBuffers.GetValueOrDefault(stream);
 

@@ -11,7 +11,7 @@ internal sealed class HubWorld : IDisposable
 {
     private readonly ReplicatedModel _store;
     private readonly WatchHub _hub;
-    private readonly HistoryPin _hold = new(TimeProvider.System);
+    private readonly HistoryPin _pin = new(TimeProvider.System);
     private readonly PhysicalCompaction _compaction;
     private readonly Dictionary<int, HubClient> _clients = new() { [1] = new HubClient(900), [2] = new HubClient(1 << 20) };
     private CatchUpPass? _pass;
@@ -22,12 +22,12 @@ internal sealed class HubWorld : IDisposable
     {
         _store = new ReplicatedModel(listedDeletions);
         _hub = new WatchHub(position: 1, NoMetrics.Watches, changesPerPass);
-        _store.Replica.MayRemove = _hold.TryRemove;
+        _store.Replica.MayRemove = _pin.TryRemove;
         _compaction = new PhysicalCompaction(_store.Replica, 2);
-        NotePosition();
+        PublishPosition();
     }
 
-    public int Owed => _hub.PendingCount;
+    public int PinningCount => _hub.Pins.Count;
 
     public bool IsReclaimed => _compaction.IsDone;
 
@@ -44,7 +44,7 @@ internal sealed class HubWorld : IDisposable
                 _store.Compact(_store.Model.Revision - compact.Back);
                 break;
             case ReclaimAction reclaim:
-                for (var i = 0; i < reclaim.Steps && _hold.TryRemove(_store.Replica.State.CompactedRevision); i++)
+                for (var i = 0; i < reclaim.Steps && _pin.TryRemove(_store.Replica.State.CompactedRevision); i++)
                 {
                     _compaction.Step();
                 }
@@ -73,18 +73,18 @@ internal sealed class HubWorld : IDisposable
                 (_pass, _isRead) = (_hub.NextPass(), false);
                 break;
             case ReadPassAction when _pass is not null && !_isRead:
-                _pass.Run(_store.Replica, _hold);
+                _pass.Run(_store.Replica, _pin);
                 _isRead = true;
                 break;
             case EndPassAction when _pass is not null:
                 Do(new ReadPassAction());
                 _hub.Complete(_pass);
                 _pass = null;
-                NotePosition();
+                PublishPosition();
                 break;
             case StandStillAction when _hub.Position < _store.Replica.State.Revision:
-                _hub.GoOnWithoutStream(_store.Replica.State.Revision);
-                NotePosition();
+                _hub.AdvanceWithoutStream(_store.Replica.State.Revision);
+                PublishPosition();
                 break;
             case ProgressAction { Asked: true } progress:
                 _hub.RequestProgress(progress.Stream, _store.Replica.State.Revision);
@@ -119,9 +119,9 @@ internal sealed class HubWorld : IDisposable
 
             while (_hub.NextPass() is { } pass)
             {
-                pass.Run(_store.Replica, _hold);
+                pass.Run(_store.Replica, _pin);
                 _hub.Complete(pass);
-                NotePosition();
+                PublishPosition();
                 idle = 0;
             }
         }
@@ -184,22 +184,22 @@ internal sealed class HubWorld : IDisposable
                 count--;
             }
 
-            NotePosition();
+            PublishPosition();
         }
     }
 
-    private void NotePosition() => _hold.Note(_hub.Position, _hub.PinnedRevision(), _hub.PendingSteps);
+    private void PublishPosition() => _pin.Update(_hub.Position, _hub.Pins.OldestRevision(), _hub.Pins.Steps);
 
     private bool Take(int stream)
     {
         var client = _clients[stream];
-        if (!client.SendBuffer.TryTake(out var outgoing, out _, out var roomAgain))
+        if (!client.SendBuffer.TryTake(out var outgoing, out _, out var hasSpaceAgain))
         {
             return false;
         }
 
         client.Received.Add(outgoing.Response);
-        if (roomAgain)
+        if (hasSpaceAgain)
         {
             _hub.Resume(stream);
         }

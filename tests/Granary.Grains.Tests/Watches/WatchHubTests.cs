@@ -80,7 +80,7 @@ public sealed class WatchHubTests
         world.Do(new DeliverAction(int.MaxValue, 0));
 
         // Whoever watches elsewhere is not even behind.
-        Assert.Equal(3, world.Owed);
+        Assert.Equal(3, world.PinningCount);
         world.Do(new CompactAction(0));
         world.Do(new ApplyDeferredAction(1000));
         world.Do(new ReclaimAction(1000));
@@ -91,7 +91,7 @@ public sealed class WatchHubTests
         Assert.Contains(world.Received(1), response => response.Fragment);
         Assert.DoesNotContain(world.Received(2), response => response.Fragment);
         world.Do(new ReclaimAction(1000));
-        Assert.Equal(0, world.Owed);
+        Assert.Equal(0, world.PinningCount);
         Assert.True(world.IsReclaimed);
     }
 
@@ -125,7 +125,7 @@ public sealed class WatchHubTests
         // It finds the stream taken by another one's fragments.
         world.Do(new WriteAction(new PutRequest { Key = Key("other") }));
         world.Do(new DeliverAction(int.MaxValue, 0));
-        Assert.Equal(2, world.Owed);
+        Assert.Equal(2, world.PinningCount);
         world.Do(new WriteAction(new PutRequest { Key = Key("other") }));
         world.Do(new CompactAction(0));
         world.Do(new ReclaimAction(1000));
