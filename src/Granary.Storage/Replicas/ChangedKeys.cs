@@ -12,7 +12,7 @@ internal sealed class ChangedKeys(IStoreSnapshot snapshot, KeyRange keys, long r
 
     private readonly IStoreCursor _events = snapshot.Scan(Family.Events, StoredEvent.Key(revision + 1, 0), null);
     private readonly List<ByteString> _changed = [];
-    private int _looked;
+    private int _scanned;
     private int _bytes;
 
     /// <summary>
@@ -23,7 +23,7 @@ internal sealed class ChangedKeys(IStoreSnapshot snapshot, KeyRange keys, long r
     /// <param name="budget">Decremented for each change examined.</param>
     public IEnumerable<ByteString>? Find(int max, ref int budget)
     {
-        for (; _looked < max && _bytes <= MaxBytes; _looked++, budget--)
+        for (; _scanned < max && _bytes <= MaxBytes; _scanned++, budget--)
         {
             if (!_events.MoveNext())
             {

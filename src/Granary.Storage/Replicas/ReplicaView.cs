@@ -18,7 +18,7 @@ public sealed class ReplicaView : IKeyspaceView, IDisposable
     private const int MaxChangesOfTxn = 1 << 16;
 
     // The maximum number of attachments that a batch scans itself.
-    private const int MaxAttachedLook = 8192;
+    private const int MaxAttachedScanned = 8192;
 
     private readonly IStoreSnapshot _snapshot;
     private readonly KeyCounts _counts;
@@ -99,9 +99,9 @@ public sealed class ReplicaView : IKeyspaceView, IDisposable
     public IEnumerable<ByteString> Attached(long lease, CancellationToken cancellationToken)
     {
         using var cursor = _snapshot.Scan(Family.LeaseKeys, LeaseKey.Of(lease), LeaseKey.Behind(lease));
-        for (var looked = 1; cursor.MoveOn(cancellationToken); looked++)
+        for (var scanned = 1; cursor.MoveOn(cancellationToken); scanned++)
         {
-            if (looked % EntriesPerCheck == 0)
+            if (scanned % EntriesPerCheck == 0)
             {
                 cancellationToken.ThrowIfCancellationRequested();
             }
@@ -118,9 +118,9 @@ public sealed class ReplicaView : IKeyspaceView, IDisposable
         var start = new ByteWriter();
         LeaseKey.Write(start, lease, from.Span);
         using var cursor = _snapshot.Scan(Family.LeaseKeys, start.Written, LeaseKey.Behind(lease));
-        for (var looked = 0; cursor.MoveNext(); looked++)
+        for (var scanned = 0; cursor.MoveNext(); scanned++)
         {
-            if (looked >= EntriesPerCheck || IsAttached(cursor.Key))
+            if (scanned >= EntriesPerCheck || IsAttached(cursor.Key))
             {
                 return ByteString.CopyFrom(cursor.Key[LeaseKey.Length..]);
             }
@@ -132,13 +132,13 @@ public sealed class ReplicaView : IKeyspaceView, IDisposable
     public bool HasVeryManyAttached(long lease)
     {
         using var cursor = _snapshot.Scan(Family.LeaseKeys, LeaseKey.Of(lease), LeaseKey.Behind(lease));
-        var looked = 0;
-        while (looked <= MaxAttachedLook && cursor.MoveNext())
+        var scanned = 0;
+        while (scanned <= MaxAttachedScanned && cursor.MoveNext())
         {
-            looked++;
+            scanned++;
         }
 
-        return looked > MaxAttachedLook;
+        return scanned > MaxAttachedScanned;
     }
 
     public AttachedCount CountAttached(long lease, CancellationToken cancellationToken)

@@ -21,11 +21,11 @@ public static class StateHash
 
         // As in etcd, hash the bucket name first, so that an empty store is not mistaken for one without a checksum.
         var hash = Crc32C.Compute("key"u8);
-        var looked = 0;
+        var scanned = 0;
         using var cursor = view.Scan(KeyRange.All, revision);
         while (cursor.MoveNext(cancellationToken))
         {
-            if (++looked % KeyValuesPerCheck == 0)
+            if (++scanned % KeyValuesPerCheck == 0)
             {
                 cancellationToken.ThrowIfCancellationRequested();
             }

@@ -36,7 +36,7 @@ internal sealed class SupersededCursor : IKeyValueCursor
     private bool _isUnderWay = true;
     private bool _isAhead;
 
-    private int _lookedAt;
+    private int _scanned;
     private int _changesAfter = KeysBeforeChanges;
     private ChangedKeys? _changes;
 
@@ -142,11 +142,11 @@ internal sealed class SupersededCursor : IKeyValueCursor
 
     private CursorMove SeekNext(ref int budget)
     {
-        if (_changed is null && ++_lookedAt == _changesAfter && _lookedAt * ChangesPerKey <= MaxChanges)
+        if (_changed is null && ++_scanned == _changesAfter && _scanned * ChangesPerKey <= MaxChanges)
         {
             _changesAfter *= 4;
             _changes ??= new ChangedKeys(_snapshot, _keys, _revision);
-            _changed = _changes.Find(_lookedAt * ChangesPerKey, ref budget)?.SkipWhile(key => key.Span.SequenceCompareTo(_key) <= 0).GetEnumerator();
+            _changed = _changes.Find(_scanned * ChangesPerKey, ref budget)?.SkipWhile(key => key.Span.SequenceCompareTo(_key) <= 0).GetEnumerator();
         }
 
         _seekKey.Clear();
