@@ -1,0 +1,60 @@
+using Granary.Model;
+using Granary.Mvcc.Auth;
+using Granary.Mvcc.Errors;
+using Granary.Replication.Commits;
+using Granary.Storage.Replicas;
+
+namespace Granary.Grains.Tests.Cluster;
+
+/// <summary>
+/// A commit log that applies each batch to in-memory replicas. It detects no conflicts, because a single range has one batch in flight.
+/// A follower's log has no replicas and rejects writes, so a grain that is placed on the follower fails its test.
+/// </summary>
+internal sealed class InMemoryLog(params Replica[] replicas) : ICommitLog
+{
+    private readonly AppliedLog[] _logs = [.. replicas.Select(static replica => new AppliedLog(replica))];
+    private readonly TaskCompletionSource _stalled = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private volatile TaskCompletionSource? _resumed;
+
+    public long Term => AppliedLog.Founding.Term;
+
+    public string? Failure => null;
+
+    public Task Failed { get; } = new TaskCompletionSource().Task;
+
+    public string? Shortage => null;
+
+    public bool IsLeading => _logs.Length > 0;
+
+    /// <summary>Completes when a batch is waiting for <see cref="Resume"/>.</summary>
+    public Task Stalled => _stalled.Task;
+
+    /// <summary>Makes appends wait until <see cref="Resume"/>, as a slow disk would.</summary>
+    public void Stall() => _resumed = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
+
+    public void Resume() => _resumed?.TrySetResult();
+
+    public ValueTask ConfirmLeadership(CancellationToken cancellationToken) =>
+        IsLeading ? default : throw new EtcdException(EtcdError.LeaderChanged);
+
+    public async Task<AppendOutcome> Append(CommitBatch batch)
+    {
+        await ConfirmLeadership(CancellationToken.None);
+        if (_resumed is { } resumed)
+        {
+            _stalled.TrySetResult();
+            await resumed.Task;
+        }
+
+        Array.ForEach(_logs, log => log.Apply(batch.Evaluation));
+        return AppendOutcome.Committed;
+    }
+
+    public Task Compact(long revision, Caller caller) => throw new NotSupportedException();
+
+    public Task SetAlarm(AlarmRecord alarm, Caller caller) => throw new NotSupportedException();
+
+    public Task ChangeAuth(Func<AuthState, AuthChange?> evaluate) => throw new NotSupportedException();
+
+    public Task SetPeerUrls(PeerUrlsRecord peerUrls, Caller caller) => throw new NotSupportedException();
+}

@@ -1,0 +1,104 @@
+using Google.Protobuf;
+using Granary.Grains.Tests.Cluster;
+using Granary.Grains.Watches;
+using Granary.Mvcc.Auth;
+using Granary.Protos;
+using Granary.Testing;
+using Microsoft.Extensions.DependencyInjection;
+
+namespace Granary.Grains.Tests.Watches;
+
+/// <summary>The follower's hub serves watchers from the follower's own replica.</summary>
+public sealed class WatchHubGrainTests
+{
+    private static CancellationToken Stop => TestContext.Current.CancellationToken;
+
+    [Fact]
+    public async Task The_commit_stream_delivers_a_write_to_a_watcher_on_the_follower()
+    {
+        await using var silos = await TwoSilos.Start();
+        using var gaps = new InstrumentSum(silos.Follower.GetRequiredService<WatchMetrics>().Gaps);
+        var client = new Client(silos, capacityBytes: 1 << 20);
+        await client.Create(new WatchCreateRequest { Key = ByteString.CopyFromUtf8("watched") });
+        Assert.True((await client.Read()).Created);
+
+        // If the stream is slow to start, the hub reads the commit from history and counts a gap. That does not pass for stream delivery.
+        await Eventually.Holds(
+            "an event arrives through the commit stream",
+            async () =>
+            {
+                var gapsBefore = gaps.Value;
+                await silos.Put("other", Stop);
+                var put = await silos.Put("watched", Stop);
+                var delivered = Assert.Single((await client.Read()).Events).Kv;
+                Assert.Equal(("watched", put.Header.Revision), (delivered.Key.ToStringUtf8(), delivered.ModRevision));
+                return gaps.Value == gapsBefore;
+            },
+            TwoSilos.Timeout,
+            Stop);
+    }
+
+    [Fact]
+    public async Task A_watcher_that_waited_for_fragments_catches_up_when_their_watcher_is_canceled()
+    {
+        await using var silos = await TwoSilos.Start();
+        using var stalled = new InstrumentSum(silos.Follower.GetRequiredService<WatchMetrics>().Stalled);
+        var txn = new TxnRequest { Success = { Put("large/1", 1 << 20), Put("large/2", 1 << 20), Put("small", 1) } };
+        var revision = (await silos.Range.Txn(txn, Caller.Server, null, Stop))!.Header.Revision;
+        var client = new Client(silos, capacityBytes: 1 << 10);
+        await client.Create(new WatchCreateRequest
+        {
+            WatchId = 1,
+            Key = ByteString.CopyFromUtf8("large/"),
+            RangeEnd = ByteString.CopyFromUtf8("large0"),
+            StartRevision = revision,
+            Fragment = true,
+        });
+        await TwoSilos.WaitUntil("the first fragment fills the send buffer", () => stalled.Value == 1);
+        await client.Create(new WatchCreateRequest { WatchId = 2, Key = ByteString.CopyFromUtf8("small"), StartRevision = revision });
+        await TwoSilos.WaitUntil("the second watcher waits", () => stalled.Value == 2);
+
+        // No commit follows, so nothing but the client's reads can restart the catch-up.
+        await client.Cancel(1);
+
+        Assert.True(await client.Read() is { WatchId: 1, Created: true });
+        Assert.True(await client.Read() is { WatchId: 1, Fragment: true });
+        Assert.True(await client.Read() is { WatchId: 1, Canceled: true });
+        Assert.True(await client.Read() is { WatchId: 2, Created: true });
+        Assert.Equal("small", Assert.Single((await client.Read()).Events).Kv.Key.ToStringUtf8());
+    }
+
+    private static RequestOp Put(string key, int valueBytes) =>
+        new() { RequestPut = new PutRequest { Key = ByteString.CopyFromUtf8(key), Value = ByteString.CopyFrom(new byte[valueBytes]) } };
+
+    /// <summary>A watch stream on the follower, which uses the hub as the facade does.</summary>
+    private sealed class Client
+    {
+        private readonly WatchSendBuffer _sendBuffer;
+        private readonly IWatchHubGrain _hub;
+        private readonly long _stream;
+
+        public Client(TwoSilos silos, int capacityBytes)
+        {
+            _sendBuffer = new WatchSendBuffer(capacityBytes, requiresLeader: false);
+            _stream = silos.Follower.GetRequiredService<WatchStreams>().Open(_sendBuffer);
+            _hub = silos.Grains.GetGrain<IWatchHubGrain>(silos.Follower.GetRequiredService<ILocalSiloDetails>().SiloAddress.ToParsableString());
+        }
+
+        public ValueTask Create(WatchCreateRequest request) => _hub.Create(_stream, request, Caller.Server);
+
+        public ValueTask Cancel(long watchId) => _hub.Cancel(_stream, watchId);
+
+        public async Task<WatchResponse> Read()
+        {
+            await _sendBuffer.WaitToTake(Stop).WaitAsync(TwoSilos.Timeout, Stop);
+            Assert.True(_sendBuffer.TryTake(out var outgoing, out _, out var hasSpaceAgain));
+            if (hasSpaceAgain)
+            {
+                await _hub.Resume(_stream);
+            }
+
+            return outgoing.Response;
+        }
+    }
+}
