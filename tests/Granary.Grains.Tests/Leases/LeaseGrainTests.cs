@@ -30,7 +30,7 @@ public sealed class LeaseGrainTests
         Assert.Equal(["attached 1", "attached 2", "other"], await silos.Keys());
 
         await Advance(silos, 1);
-        await WaitForRevocation(silos);
+        await WaitForDeletion(silos);
         Assert.Equal(["other"], await silos.Keys());
         Assert.Equal(before.Header.Revision + 1, (await TimeToLive(silos)).Header.Revision);
     }
@@ -69,12 +69,12 @@ public sealed class LeaseGrainTests
     }
 
     // The clock keeps running, because the grain may have started its timer only after the last step.
-    private Task WaitForRevocation(TwoSilos silos) => Eventually.Holds(
-        "the lease is revoked",
+    private Task WaitForDeletion(TwoSilos silos) => Eventually.Holds(
+        "the follower has deleted the attached keys",
         async () =>
         {
             _time.Advance(TimeSpan.FromMilliseconds(10));
-            return (await TimeToLive(silos)).TTL == -1 && (await silos.Keys()).Length < 3;
+            return (await TimeToLive(silos)).TTL == -1 && !(await silos.Keys()).Contains("attached 1");
         },
         TwoSilos.Timeout,
         Stop);
