@@ -39,18 +39,27 @@ internal static class RequestHeaderEncodings
 
     private static bool IsEmptyOrPort(ReadOnlySpan<byte> rest) => rest.IsEmpty || (rest is [(byte)':', _, ..] && !rest[1..].ContainsAnyExceptInRange((byte)'0', (byte)'9'));
 
-    private sealed class AuthorityEncoding : Encoding
+    // Kestrel decodes through the pointer overloads, which the base class would implement by copying to arrays.
+    private sealed unsafe class AuthorityEncoding : Encoding
     {
-        public override int GetCharCount(byte[] bytes, int index, int count) => IsWellFormed(bytes.AsSpan(index, count)) ? count : Placeholder.Length;
+        public override int GetCharCount(byte[] bytes, int index, int count) => GetCharCount(bytes.AsSpan(index, count));
 
-        public override int GetChars(byte[] bytes, int byteIndex, int byteCount, char[] chars, int charIndex)
+        public override int GetCharCount(byte* bytes, int count) => GetCharCount(new ReadOnlySpan<byte>(bytes, count));
+
+        public override int GetCharCount(ReadOnlySpan<byte> bytes) => IsWellFormed(bytes) ? bytes.Length : Placeholder.Length;
+
+        public override int GetChars(byte[] bytes, int byteIndex, int byteCount, char[] chars, int charIndex) => GetChars(bytes.AsSpan(byteIndex, byteCount), chars.AsSpan(charIndex));
+
+        public override int GetChars(byte* bytes, int byteCount, char* chars, int charCount) => GetChars(new ReadOnlySpan<byte>(bytes, byteCount), new Span<char>(chars, charCount));
+
+        public override int GetChars(ReadOnlySpan<byte> bytes, Span<char> chars)
         {
-            if (IsWellFormed(bytes.AsSpan(byteIndex, byteCount)))
+            if (IsWellFormed(bytes))
             {
-                return ASCII.GetChars(bytes, byteIndex, byteCount, chars, charIndex);
+                return ASCII.GetChars(bytes, chars);
             }
 
-            Placeholder.CopyTo(chars.AsSpan(charIndex));
+            Placeholder.CopyTo(chars);
             return Placeholder.Length;
         }
 

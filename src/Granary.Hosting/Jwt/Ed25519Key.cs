@@ -1,12 +1,13 @@
 using System.Security.Cryptography;
 using Microsoft.IdentityModel.Tokens;
+using Org.BouncyCastle.Crypto;
 using Org.BouncyCastle.Crypto.Parameters;
 using Org.BouncyCastle.Crypto.Signers;
 using Org.BouncyCastle.Security;
 
 namespace Granary.Hosting.Jwt;
 
-/// <summary>A key of Ed25519, by which RFC 8037's method EdDSA signs: .NET has no such signature, so Bouncy Castle makes it.</summary>
+/// <summary>An Ed25519 key for the EdDSA method of RFC 8037. .NET lacks this signature, so Bouncy Castle computes it.</summary>
 internal sealed class Ed25519Key : AsymmetricSecurityKey, ICryptoProvider
 {
     public const string Method = "EdDSA";
@@ -25,30 +26,17 @@ internal sealed class Ed25519Key : AsymmetricSecurityKey, ICryptoProvider
 
     public override PrivateKeyStatus PrivateKeyStatus => _private is null ? PrivateKeyStatus.DoesNotExist : PrivateKeyStatus.Exists;
 
-    [Obsolete("As that of the base, which has it still.")]
+    [Obsolete("The base class still requires this obsolete member.")]
     public override bool HasPrivateKey => _private is not null;
 
     /// <param name="pem">SubjectPublicKeyInfo or PKCS #8.</param>
     /// <exception cref="FormatException">The text is not an Ed25519 key.</exception>
-    public static Ed25519Key FromPem(string pem)
+    public static Ed25519Key FromPem(string pem) => Parse(pem) switch
     {
-        try
-        {
-            var fields = PemEncoding.Find(pem);
-            var der = Convert.FromBase64String(pem[fields.Base64Data]);
-            return pem[fields.Label] switch
-            {
-                "PRIVATE KEY" when PrivateKeyFactory.CreateKey(der) is Ed25519PrivateKeyParameters key => new Ed25519Key(key, key.GeneratePublicKey()),
-                "PUBLIC KEY" when PublicKeyFactory.CreateKey(der) is Ed25519PublicKeyParameters key => new Ed25519Key(null, key),
-                _ => throw new NotSupportedException(),
-            };
-        }
-        catch (Exception exception)
-        {
-            // The library has no specific exception for invalid bytes.
-            throw new FormatException(exception is NotSupportedException ? "the file contains no Ed25519 key" : "the file contains no valid key: it must be unencrypted PEM", exception);
-        }
-    }
+        Ed25519PrivateKeyParameters key => new Ed25519Key(key, key.GeneratePublicKey()),
+        Ed25519PublicKeyParameters key => new Ed25519Key(null, key),
+        _ => throw new FormatException("the file contains no Ed25519 key"),
+    };
 
     public bool IsSupportedAlgorithm(string algorithm, params object[] args) => algorithm == Method;
 
@@ -59,6 +47,26 @@ internal sealed class Ed25519Key : AsymmetricSecurityKey, ICryptoProvider
         if (cryptoInstance is Signatures signatures)
         {
             signatures.Dispose();
+        }
+    }
+
+    private static AsymmetricKeyParameter? Parse(string pem)
+    {
+        try
+        {
+            var fields = PemEncoding.Find(pem);
+            var der = Convert.FromBase64String(pem[fields.Base64Data]);
+            return pem[fields.Label] switch
+            {
+                "PRIVATE KEY" => PrivateKeyFactory.CreateKey(der),
+                "PUBLIC KEY" => PublicKeyFactory.CreateKey(der),
+                _ => null,
+            };
+        }
+        catch (Exception exception)
+        {
+            // The library has no specific exception for invalid bytes.
+            throw new FormatException("the file contains no valid key: it must be unencrypted PEM", exception);
         }
     }
 

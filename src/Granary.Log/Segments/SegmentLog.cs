@@ -256,12 +256,6 @@ public sealed partial class SegmentLog : IRecordLog
         _directoryLock.Dispose();
     }
 
-    /// <inheritdoc cref="LogRecovery.RequireFit"/>
-    internal static void RequireFit(string directory, VerifiedLog? found, long after) => LogRecovery.RequireFit(directory, found, after);
-
-    private static void MakeLastGroupDurable(string directory, VerifiedLog found, ILogFiles files) =>
-        LogRecovery.MakeLastGroupDurable(directory, found, files);
-
     private bool StagedHasSpaceFor(int maxBytes) =>
         _buffer.LastGroup is { } group
             ? group.HasSpaceFor(maxBytes)

@@ -14,7 +14,7 @@ public sealed record SegmentLogCheck(long FirstIndex, long LastIndex, long Repla
     public static SegmentLogCheck? Run(string directory, long after, ReplayRecord decode)
     {
         var found = Directory.Exists(directory) ? LogVerification.Verify(directory, DiskLogFiles.Instance) : null;
-        SegmentLog.RequireFit(directory, found, after);
+        LogRecovery.RequireFit(directory, found, after);
         if (found is null)
         {
             return null;

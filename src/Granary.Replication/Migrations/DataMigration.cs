@@ -51,7 +51,7 @@ public sealed partial class DataMigration
     /// <exception cref="MigrationException">The work directory holds files that are not a migration's.</exception>
     public static bool IsRequired(MigrationOptions options)
     {
-        SegmentLog.RefuseNewerFormat(options.Log);
+        ClosedLog.RejectNewerFormat(options.Log);
 
         // A swap that a newer release began is not completed: that would delete the only store that this build can read.
         return StoreFormat.RequiredStep(new StoreSwap(options.Store, options.Work, options.Files).StoreAfterRecovery()) is not null || Directory.Exists(options.Work);
@@ -133,7 +133,7 @@ public sealed partial class DataMigration
         var progress = _progress.Begin("applying the log tail");
         using var replica = new Replica(target);
         var replay = new RecordReplay(replica);
-        SegmentLog.ReplayTail(
+        ClosedLog.ReplayTail(
             _options.Log,
             replay.AppliedIndex,
             (index, record) =>

@@ -22,7 +22,7 @@ public sealed class NativeRootsTests
 
         var named = await File.ReadAllTextAsync(file, Stop);
         Assert.True(named == needed, $"""
-            Roots.xml is out of date. This writes it fromScratch: {Writing}=1 tests/run --only Server --filter-class '*NativeRoots*'
+            Roots.xml is out of date. To regenerate it: {Writing}=1 tests/run --only Server --filter-class '*NativeRoots*'
             It lacks:
             {string.Join('\n', needed.Split('\n').Except(named.Split('\n')))}
             """);

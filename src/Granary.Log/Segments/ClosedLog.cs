@@ -2,12 +2,12 @@ using Granary.Files;
 
 namespace Granary.Log.Segments;
 
-// Access to a log that is not open, for format checks and migrations.
-public sealed partial class SegmentLog
+/// <summary>Reads a log that is not open, for format checks and migrations.</summary>
+internal static class ClosedLog
 {
-    /// <summary>Reads the header of every segment. Damage is left for <see cref="Open"/> to report.</summary>
+    /// <summary>Reads the header of every segment. Damage is reported when the log is opened.</summary>
     /// <exception cref="UnsupportedFormatException">A newer release wrote one of them.</exception>
-    internal static void RefuseNewerFormat(string directory)
+    public static void RejectNewerFormat(string directory)
     {
         var block = new byte[SegmentHeader.Bytes];
         foreach (var path in Directory.Exists(directory) ? Directory.GetFiles(directory, "*" + SegmentFile.Extension) : [])
@@ -21,17 +21,17 @@ public sealed partial class SegmentLog
     }
 
     /// <summary>
-    /// Replays the records after <paramref name="after"/> as <see cref="Open"/> does, but appends nothing and creates no file. The records are made durable
+    /// Replays the records after <paramref name="after"/> as opening the log does, but appends nothing and creates no file. The records are made durable
     /// first: a store that contains them must not be ahead of the log after a power loss.
     /// </summary>
     /// <exception cref="LogDamagedException">The log is damaged, or is inconsistent with <paramref name="after"/>.</exception>
-    internal static void ReplayTail(string directory, long after, ReplayRecord replay, ILogFiles files)
+    public static void ReplayTail(string directory, long after, ReplayRecord replay, ILogFiles files)
     {
         var found = Directory.Exists(directory) ? LogVerification.Verify(directory, files) : null;
-        RequireFit(directory, found, after);
+        LogRecovery.RequireFit(directory, found, after);
         if (found is not null)
         {
-            MakeLastGroupDurable(directory, found, files);
+            LogRecovery.MakeLastGroupDurable(directory, found, files);
             LogVerification.Replay(found, files, after, replay);
         }
     }
