@@ -48,8 +48,8 @@ public sealed class PackageTests : IDisposable
     [Fact]
     public async Task The_example_of_the_server_is_one_with_a_grain_of_its_own()
     {
-        foreach (var project in (string[])["protos", "src/Granary.Client", "src/Granary.Orleans", "src/Granary.Mvcc", "src/Granary.Storage", "src/Granary.Log", "src/Granary.Streams",
-            "grains/Granary.Grains.Abstractions", "grains/Granary.Grains", "src/Granary.Server"])
+        string[] parts = ["Files", "Mvcc", "Storage", "Log", "Replication", "Replication.Postgres", "Streams", "Api", "Gateway", "Console", "Hosting", "Server", "Client", "Orleans"];
+        foreach (var project in (string[])["protos", "grains/Granary.Grains.Abstractions", "grains/Granary.Grains", .. parts.Select(static part => $"src/Granary.{part}")])
         {
             await Pack(project);
         }
