@@ -65,16 +65,16 @@ public sealed class GranaryClient : IGranaryClient, IDisposable
         for (var hasMore = true; hasMore;)
         {
             var page = await RangeAsync(range, options, cancellationToken).ConfigureAwait(false);
-            foreach (var pair in page.KeyValues)
+            foreach (var keyValue in page.KeyValues)
             {
-                yield return pair;
+                yield return keyValue;
             }
 
             hasMore = page.HasMore;
             if (hasMore)
             {
                 options = options with { Revision = options.Revision == 0 ? page.Revision : options.Revision };
-                range = range.Behind(page.KeyValues[^1].Key);
+                range = range.After(page.KeyValues[^1].Key);
             }
         }
     }
@@ -108,8 +108,8 @@ public sealed class GranaryClient : IGranaryClient, IDisposable
     /// <inheritdoc/>
     public async Task<GranaryLease> GrantLeaseAsync(TimeSpan timeToLive, CancellationToken cancellationToken = default)
     {
-        var (id, granted, asked) = await Grant(timeToLive, cancellationToken).ConfigureAwait(false);
-        return new GranaryLease(_calls, _time, id, granted, asked);
+        var (id, granted, sentAt) = await Grant(timeToLive, cancellationToken).ConfigureAwait(false);
+        return new GranaryLease(_calls, _time, id, granted, sentAt);
     }
 
     /// <inheritdoc/>
@@ -153,9 +153,9 @@ public sealed class GranaryClient : IGranaryClient, IDisposable
     /// <inheritdoc/>
     public async IAsyncEnumerable<ReadOnlyMemory<byte>> SnapshotAsync([EnumeratorCancellation] CancellationToken cancellationToken = default)
     {
-        await foreach (var piece in _calls.Snapshot(new SnapshotRequest(), cancellationToken).ConfigureAwait(false))
+        await foreach (var chunk in _calls.Snapshot(new SnapshotRequest(), cancellationToken).ConfigureAwait(false))
         {
-            yield return piece.Blob.Memory;
+            yield return chunk.Blob.Memory;
         }
     }
 
@@ -173,19 +173,19 @@ public sealed class GranaryClient : IGranaryClient, IDisposable
     /// <summary>Closes the connections. Calls in progress fail.</summary>
     public void Dispose() => _calls.Dispose();
 
-    private async Task<(long Id, TimeSpan Granted, long Asked)> Grant(TimeSpan timeToLive, CancellationToken cancellationToken)
+    private async Task<(long Id, TimeSpan Granted, long SentAt)> Grant(TimeSpan timeToLive, CancellationToken cancellationToken)
     {
         ArgumentOutOfRangeException.ThrowIfLessThanOrEqual(timeToLive, TimeSpan.Zero);
 
         // The client chooses the ID, so the grant can be retried if its response is lost.
         var request = new LeaseGrantRequest { ID = Random.Shared.NextInt64(1, long.MaxValue), TTL = (long)Math.Ceiling(timeToLive.TotalSeconds) };
-        var asked = _time.GetTimestamp();
+        var sentAt = _time.GetTimestamp();
         try
         {
             var granted = TimeSpan.FromSeconds((await _calls.Ask(UnaryMethods.LeaseGrant, request, cancellationToken).ConfigureAwait(false)).TTL);
-            if (_time.GetElapsedTime(asked) < granted / 3)
+            if (_time.GetElapsedTime(sentAt) < granted / 3)
             {
-                return (request.ID, granted, asked);
+                return (request.ID, granted, sentAt);
             }
         }
         catch (GranaryException exception) when (exception is { StatusCode: StatusCode.FailedPrecondition, Message: "etcdserver: lease already exists" })
@@ -194,9 +194,9 @@ public sealed class GranaryClient : IGranaryClient, IDisposable
         }
 
         // The lease may have been granted at any time since the first attempt. A renewal establishes a known start for its TTL.
-        asked = _time.GetTimestamp();
+        sentAt = _time.GetTimestamp();
         var renewed = await RenewLeaseAsync(request.ID, cancellationToken).ConfigureAwait(false) ?? throw new LeaseLostException(request.ID);
-        return (request.ID, renewed, asked);
+        return (request.ID, renewed, sentAt);
     }
 
     private static GranaryClientOptions Options(string[] endpoints)

@@ -6,7 +6,7 @@ namespace Granary.Client;
 public sealed class GranaryClientOptions
 {
     // The longest delay that timers accept.
-    private static readonly TimeSpan LongestTimeout = TimeSpan.FromMilliseconds(int.MaxValue);
+    private static readonly TimeSpan MaxTimeout = TimeSpan.FromMilliseconds(int.MaxValue);
 
     /// <summary>
     /// The addresses of the servers, such as <c>http://10.0.0.1:2379</c>. Use <c>https</c> for TLS. Calls are distributed round-robin and
@@ -64,9 +64,9 @@ public sealed class GranaryClientOptions
             throw new ArgumentException($"{nameof(UserName)} and {nameof(Password)} must be set together, but one of them is missing.");
         }
 
-        if (CallTimeout <= TimeSpan.Zero || CallTimeout > LongestTimeout)
+        if (CallTimeout <= TimeSpan.Zero || CallTimeout > MaxTimeout)
         {
-            throw new ArgumentException($"{nameof(CallTimeout)} is {CallTimeout}: it must be greater than zero and at most {LongestTimeout}.");
+            throw new ArgumentException($"{nameof(CallTimeout)} is {CallTimeout}: it must be greater than zero and at most {MaxTimeout}.");
         }
     }
 }

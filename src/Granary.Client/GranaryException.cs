@@ -27,7 +27,7 @@ public class GranaryException : Exception
     public bool MayHaveHappened => GetNumber(nameof(MayHaveHappened)) != 0;
 
     /// <summary>Whether the error is transient: a retry may succeed later or on another server.</summary>
-    internal bool IsPassing => StatusCode is StatusCode.Unavailable or StatusCode.DeadlineExceeded;
+    internal bool IsTransient => StatusCode is StatusCode.Unavailable or StatusCode.DeadlineExceeded;
 
     // The properties are kept in Data, because Orleans' exception codec transmits Data but no fields.
     private protected void SetNumber(string property, long value) => Data[$"Granary.{property}"] = value;

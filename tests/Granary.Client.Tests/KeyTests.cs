@@ -19,7 +19,7 @@ public sealed class KeyTests
 
     [Fact]
     public void A_range_goes_on_behind_a_key_with_the_very_next_one() => Gen.Select(AnyKey, AnyKey).Sample((last, key) =>
-        Assert.Equal(Order(key, last) > 0, Contains(KeyRange.All.Behind(last), key)));
+        Assert.Equal(Order(key, last) > 0, Contains(KeyRange.All.After(last), key)));
 
     [Fact]
     public void Bytes_are_equal_by_what_they_are()

@@ -13,9 +13,9 @@ namespace Granary.Client;
 public sealed record KeyspaceHash(ulong MemberId, uint Hash, long Revision, long CompactRevision)
 {
     // etcd before 3.6 does not report which revision it hashed.
-    internal static KeyspaceHash Of(HashKVResponse response, long asked) => new(
+    internal static KeyspaceHash Of(HashKVResponse response, long requestedRevision) => new(
         response.Header.MemberId,
         response.Hash,
-        response.HashRevision != 0 ? response.HashRevision : asked != 0 ? asked : response.Header.Revision,
+        response.HashRevision != 0 ? response.HashRevision : requestedRevision != 0 ? requestedRevision : response.Header.Revision,
         response.CompactRevision);
 }

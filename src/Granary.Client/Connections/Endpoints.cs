@@ -3,25 +3,25 @@ namespace Granary.Client.Connections;
 /// <summary>Selects endpoints round-robin, skipping those that are in backoff after a failure.</summary>
 internal sealed class Endpoints(IReadOnlyList<Endpoint> all, TimeProvider time) : IDisposable
 {
-    private static readonly TimeSpan ShortestRest = TimeSpan.FromMilliseconds(100);
-    private static readonly TimeSpan LongestRest = TimeSpan.FromSeconds(3);
+    private static readonly TimeSpan MinBackoff = TimeSpan.FromMilliseconds(100);
+    private static readonly TimeSpan MaxBackoff = TimeSpan.FromSeconds(3);
 
     private readonly Lock _lock = new();
 
     // The end and the length of each endpoint's backoff. The length doubles with each failure until the endpoint responds.
-    private readonly long[] _restsUntil = new long[all.Count];
-    private readonly TimeSpan[] _rest = new TimeSpan[all.Count];
+    private readonly long[] _backoffEnds = new long[all.Count];
+    private readonly TimeSpan[] _backoffs = new TimeSpan[all.Count];
     private int _last = Random.Shared.Next(all.Count);
-    private int _resting;
+    private int _inBackoff;
 
     public int Count => all.Count;
 
     /// <summary>Returns the next endpoint. If all are in backoff, returns the one whose backoff ends first.</summary>
-    /// <param name="rest">The remaining backoff of that endpoint.</param>
-    public Endpoint Next(out TimeSpan rest)
+    /// <param name="backoff">The remaining backoff of that endpoint.</param>
+    public Endpoint Next(out TimeSpan backoff)
     {
-        rest = TimeSpan.Zero;
-        if (Volatile.Read(ref _resting) == 0)
+        backoff = TimeSpan.Zero;
+        if (Volatile.Read(ref _inBackoff) == 0)
         {
             return all[(int)((uint)Interlocked.Increment(ref _last) % (uint)all.Count)];
         }
@@ -32,22 +32,22 @@ internal sealed class Endpoints(IReadOnlyList<Endpoint> all, TimeProvider time) 
             var best = -1;
             for (var i = 1; i <= all.Count; i++)
             {
-                var place = (int)((uint)(_last + i) % (uint)all.Count);
-                if (_restsUntil[place] <= now)
+                var index = (int)((uint)(_last + i) % (uint)all.Count);
+                if (_backoffEnds[index] <= now)
                 {
-                    best = place;
+                    best = index;
                     break;
                 }
 
-                best = best < 0 || _restsUntil[place] < _restsUntil[best] ? place : best;
+                best = best < 0 || _backoffEnds[index] < _backoffEnds[best] ? index : best;
             }
 
             _last = best;
-            rest = _restsUntil[best] > now ? time.GetElapsedTime(now, _restsUntil[best]) : TimeSpan.Zero;
-            if (rest == TimeSpan.Zero && _rest[best] != TimeSpan.Zero && _resting < all.Count)
+            backoff = _backoffEnds[best] > now ? time.GetElapsedTime(now, _backoffEnds[best]) : TimeSpan.Zero;
+            if (backoff == TimeSpan.Zero && _backoffs[best] != TimeSpan.Zero && _inBackoff < all.Count)
             {
                 // One call probes the endpoint, which may take until its deadline. Meanwhile other calls use the healthy endpoints.
-                RestLonger(best);
+                ExtendBackoff(best);
             }
 
             return all[best];
@@ -59,36 +59,36 @@ internal sealed class Endpoints(IReadOnlyList<Endpoint> all, TimeProvider time) 
     {
         lock (_lock)
         {
-            var place = Place(endpoint);
-            if (_rest[place] == TimeSpan.Zero)
+            var index = IndexOf(endpoint);
+            if (_backoffs[index] == TimeSpan.Zero)
             {
-                _resting++;
+                _inBackoff++;
             }
-            else if (_restsUntil[place] > time.GetTimestamp())
+            else if (_backoffEnds[index] > time.GetTimestamp())
             {
                 // Concurrent calls fail together, which counts as one failure.
                 return;
             }
 
-            RestLonger(place);
+            ExtendBackoff(index);
         }
     }
 
     /// <summary>Records that an endpoint responded.</summary>
-    public void Answered(Endpoint endpoint)
+    public void Responded(Endpoint endpoint)
     {
-        if (Volatile.Read(ref _resting) == 0)
+        if (Volatile.Read(ref _inBackoff) == 0)
         {
             return;
         }
 
         lock (_lock)
         {
-            var place = Place(endpoint);
-            if (_rest[place] != TimeSpan.Zero)
+            var index = IndexOf(endpoint);
+            if (_backoffs[index] != TimeSpan.Zero)
             {
-                _resting--;
-                (_rest[place], _restsUntil[place]) = (TimeSpan.Zero, 0);
+                _inBackoff--;
+                (_backoffs[index], _backoffEnds[index]) = (TimeSpan.Zero, 0);
             }
         }
     }
@@ -101,20 +101,20 @@ internal sealed class Endpoints(IReadOnlyList<Endpoint> all, TimeProvider time) 
         }
     }
 
-    private void RestLonger(int place)
+    private void ExtendBackoff(int index)
     {
-        _rest[place] = _rest[place] == TimeSpan.Zero ? ShortestRest : TimeSpan.FromTicks(Math.Min(_rest[place].Ticks * 2, LongestRest.Ticks));
-        _restsUntil[place] = time.GetTimestamp() + (long)(_rest[place].TotalSeconds * time.TimestampFrequency);
+        _backoffs[index] = _backoffs[index] == TimeSpan.Zero ? MinBackoff : TimeSpan.FromTicks(Math.Min(_backoffs[index].Ticks * 2, MaxBackoff.Ticks));
+        _backoffEnds[index] = time.GetTimestamp() + (long)(_backoffs[index].TotalSeconds * time.TimestampFrequency);
     }
 
-    private int Place(Endpoint endpoint)
+    private int IndexOf(Endpoint endpoint)
     {
-        var place = 0;
-        while (all[place] != endpoint)
+        var index = 0;
+        while (all[index] != endpoint)
         {
-            place++;
+            index++;
         }
 
-        return place;
+        return index;
     }
 }

@@ -7,14 +7,14 @@ namespace Granary.Client.Connections;
 internal static class Failures
 {
     /// <summary>Whether the server is unavailable, so that another endpoint or a later retry may succeed.</summary>
-    public static bool IsOfServer(RpcException exception) => exception.StatusCode == StatusCode.Unavailable || IsOfTransport(exception);
+    public static bool IsUnavailable(RpcException exception) => exception.StatusCode == StatusCode.Unavailable || IsTransportFailure(exception);
 
     /// <summary>Whether the request needs the leader and this server is not the leader. The request had no effect.</summary>
-    public static bool IsForLeader(RpcException exception) =>
+    public static bool IsNotLeader(RpcException exception) =>
         exception is { StatusCode: StatusCode.FailedPrecondition, Status.Detail: "etcdserver: not leader" };
 
     /// <summary>Whether the request certainly was not sent, because no connection was established.</summary>
-    public static bool IsSurelyNotSent(RpcException exception) => exception.Status.DebugException switch
+    public static bool IsCertainlyNotSent(RpcException exception) => exception.Status.DebugException switch
     {
         HttpRequestException { HttpRequestError: HttpRequestError.ConnectionError or HttpRequestError.NameResolutionError or HttpRequestError.SecureConnectionError } => true,
         SocketException { SocketErrorCode: SocketError.ConnectionRefused } => true,
@@ -27,7 +27,7 @@ internal static class Failures
 
     /// <summary>Whether a request that was sent may have been applied despite the error.</summary>
     public static bool LeavesOpen(RpcException exception) =>
-        IsOfServer(exception) || exception.StatusCode is StatusCode.DeadlineExceeded or StatusCode.Cancelled or StatusCode.Unknown or StatusCode.Internal;
+        IsUnavailable(exception) || exception.StatusCode is StatusCode.DeadlineExceeded or StatusCode.Cancelled or StatusCode.Unknown or StatusCode.Internal;
 
     /// <summary>Converts an error into the exception that the caller sees.</summary>
     /// <param name="exception">The error of the last attempt.</param>
@@ -40,10 +40,15 @@ internal static class Failures
     public static GranaryException OfWatch(string reason) => new(
         reason,
         reason.Contains(Tokens.PermissionDenied, StringComparison.Ordinal) ? StatusCode.PermissionDenied
-            : Tokens.IsAboutToken(reason) ? StatusCode.Unauthenticated : StatusCode.OutOfRange,
+            : Tokens.IsTokenError(reason) ? StatusCode.Unauthenticated : StatusCode.OutOfRange,
         mayHaveHappened: false);
 
-    /// <summary>Whether the transport failed. That maps to various statuses, but carries an exception, which a status from the server does not.</summary>
-    public static bool IsOfTransport(RpcException exception) =>
-        exception.Status.DebugException is HttpRequestException or IOException or SocketException || IsConnectTimeout(exception.Status.DebugException);
+    /// <summary>Whether the transport failed. A stream may throw the cause itself instead of a status.</summary>
+    /// <remarks>A transport failure maps to various status codes, but its status carries the cause, which a status from the server does not.</remarks>
+    public static bool IsTransportFailure(Exception? exception) => exception switch
+    {
+        RpcException call => IsTransportFailure(call.Status.DebugException),
+        HttpRequestException or IOException or SocketException => true,
+        _ => IsConnectTimeout(exception),
+    };
 }

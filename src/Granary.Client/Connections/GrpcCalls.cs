@@ -13,7 +13,7 @@ internal sealed class GrpcCalls : ICalls
     private static readonly Metadata.Entry RequiresLeader = new("hasleader", "true");
 
     // The delay before retrying an endpoint that is not the leader or did not respond.
-    private static readonly TimeSpan Rest = TimeSpan.FromMilliseconds(100);
+    private static readonly TimeSpan RetryInterval = TimeSpan.FromMilliseconds(100);
 
     // A member that has just joined may not know a new token. Repeated rejections usually have another cause.
     private const int MaxRenewals = 3;
@@ -40,46 +40,46 @@ internal sealed class GrpcCalls : ICalls
         var start = _time.GetTimestamp();
         var timeout = atMost < _timeout ? atMost.Value : _timeout;
         var renewals = 0;
-        var mayBeDone = false;
+        var mayBeApplied = false;
         HashSet<Endpoint>? followers = null;
 
         // With less time left, an attempt would probably hit the deadline and leave its outcome unknown.
-        var leastTime = timeout / 10;
+        var minAttemptTime = timeout / 10;
         for (var attempt = 1; ; attempt++)
         {
-            var endpoint = _endpoints.Next(out var rest);
-            rest = followers?.Contains(endpoint) == true && rest < Rest ? Rest : rest;
-            if (attempt > 1 && rest > TimeSpan.Zero)
+            var endpoint = _endpoints.Next(out var backoff);
+            backoff = followers?.Contains(endpoint) == true && backoff < RetryInterval ? RetryInterval : backoff;
+            if (attempt > 1 && backoff > TimeSpan.Zero)
             {
-                await Task.Delay(TimeSpan.FromTicks(Math.Clamp((Left() - leastTime).Ticks, 0, rest.Ticks)), _time, cancellationToken).ConfigureAwait(false);
+                await Task.Delay(TimeSpan.FromTicks(Math.Clamp((Remaining() - minAttemptTime).Ticks, 0, backoff.Ticks)), _time, cancellationToken).ConfigureAwait(false);
             }
 
             Metadata? headers = null;
             try
             {
-                headers = await _tokens.Headers(endpoint, TimeOfAttempt(mayBeRepeated: true), cancellationToken).ConfigureAwait(false);
-                var response = await endpoint.Unary.Call(method, request, headers, TimeOfAttempt(mayBeRepeated: method.Kind != CallKind.Write), cancellationToken).ConfigureAwait(false);
-                _endpoints.Answered(endpoint);
+                headers = await _tokens.Headers(endpoint, AttemptTimeout(isRetryable: true), cancellationToken).ConfigureAwait(false);
+                var response = await endpoint.Unary.Call(method, request, headers, AttemptTimeout(isRetryable: method.Kind != CallKind.Write), cancellationToken).ConfigureAwait(false);
+                _endpoints.Responded(endpoint);
                 Telemetry.Called(method.Name, _time.GetElapsedTime(start), attempt, StatusCode.OK);
                 return response;
             }
             catch (RpcException exception)
             {
                 cancellationToken.ThrowIfCancellationRequested();
-                if (headers is not null && _tokens.IsOutdated(exception) && ++renewals <= MaxRenewals && Left() > leastTime)
+                if (headers is not null && _tokens.IsRejection(exception) && ++renewals <= MaxRenewals && Remaining() > minAttemptTime)
                 {
-                    _tokens.Forget(headers);
+                    _tokens.Discard(headers);
                     continue;
                 }
 
-                if (Failures.IsForLeader(exception) && IsAnotherToBeAsked(endpoint))
+                if (Failures.IsNotLeader(exception) && HasUntriedEndpoint(endpoint))
                 {
                     continue;
                 }
 
-                var isSent = headers is not null && !Failures.IsSurelyNotSent(exception);
-                mayBeDone |= isSent && Failures.LeavesOpen(exception);
-                if (Failures.IsOfServer(exception) || exception.StatusCode == StatusCode.DeadlineExceeded)
+                var isSent = headers is not null && !Failures.IsCertainlyNotSent(exception);
+                mayBeApplied |= isSent && Failures.LeavesOpen(exception);
+                if (Failures.IsUnavailable(exception) || exception.StatusCode == StatusCode.DeadlineExceeded)
                 {
                     // If the token request failed, its endpoint has already been marked as failed.
                     if (headers is not null)
@@ -87,41 +87,41 @@ internal sealed class GrpcCalls : ICalls
                         _endpoints.Failed(endpoint);
                     }
 
-                    if ((method.Kind != CallKind.Write || !isSent) && Left() > leastTime * 2)
+                    if ((method.Kind != CallKind.Write || !isSent) && Remaining() > minAttemptTime * 2)
                     {
                         continue;
                     }
                 }
                 else if (headers is not null)
                 {
-                    _endpoints.Answered(endpoint);
+                    _endpoints.Responded(endpoint);
                 }
 
                 activity?.SetStatus(ActivityStatusCode.Error, exception.Status.Detail);
                 Telemetry.Called(method.Name, _time.GetElapsedTime(start), attempt, exception.StatusCode);
-                throw Failures.Exception(exception, mayHaveHappened: method.Kind != CallKind.Read && mayBeDone);
+                throw Failures.Exception(exception, mayHaveHappened: method.Kind != CallKind.Read && mayBeApplied);
             }
         }
 
-        bool IsAnotherToBeAsked(Endpoint follower)
+        bool HasUntriedEndpoint(Endpoint follower)
         {
             (followers ??= []).Add(follower);
-            return followers.Count < _endpoints.Count && Left() > leastTime;
+            return followers.Count < _endpoints.Count && Remaining() > minAttemptTime;
         }
 
-        TimeSpan Left() => timeout - _time.GetElapsedTime(start);
+        TimeSpan Remaining() => timeout - _time.GetElapsedTime(start);
 
         // A retryable attempt gets half of the timeout, so that an unresponsive server leaves time for another endpoint.
-        TimeSpan TimeOfAttempt(bool mayBeRepeated) => mayBeRepeated && _endpoints.Count > 1 && timeout / 2 < Left() ? timeout / 2 : Left();
+        TimeSpan AttemptTimeout(bool isRetryable) => isRetryable && _endpoints.Count > 1 && timeout / 2 < Remaining() ? timeout / 2 : Remaining();
     }
 
     public async IAsyncEnumerable<WatchPart> Watch(WatchCreateRequest request, [EnumeratorCancellation] CancellationToken cancellationToken)
     {
         await foreach (var part in Stream(OpenWatch, new WatchRequest { CreateRequest = request }, cancellationToken).ConfigureAwait(false))
         {
-            if (part.Refusal is { } reason && _tokens.IsOutdated(reason))
+            if (part.Refusal is { } reason && _tokens.IsRejection(reason))
             {
-                _tokens.Forget();
+                _tokens.Discard();
                 throw Failures.OfWatch(reason);
             }
 
@@ -136,10 +136,10 @@ internal sealed class GrpcCalls : ICalls
         var renewals = 0;
         while (true)
         {
-            await using var pieces = Stream(OpenSnapshot, request, cancellationToken).GetAsyncEnumerator(cancellationToken);
+            await using var chunks = Stream(OpenSnapshot, request, cancellationToken).GetAsyncEnumerator(cancellationToken);
             try
             {
-                if (!await pieces.MoveNextAsync().ConfigureAwait(false))
+                if (!await chunks.MoveNextAsync().ConfigureAwait(false))
                 {
                     yield break;
                 }
@@ -147,17 +147,17 @@ internal sealed class GrpcCalls : ICalls
             catch (GranaryException exception) when (
                 _time.GetElapsedTime(start) < _timeout
                 && (exception.StatusCode == StatusCode.Unavailable
-                    || (exception.InnerException is RpcException refused && _tokens.IsOutdated(refused) && ++renewals <= MaxRenewals)))
+                    || (exception.InnerException is RpcException rejected && _tokens.IsRejection(rejected) && ++renewals <= MaxRenewals)))
             {
-                await Task.Delay(Rest, _time, cancellationToken).ConfigureAwait(false);
+                await Task.Delay(RetryInterval, _time, cancellationToken).ConfigureAwait(false);
                 continue;
             }
 
             do
             {
-                yield return pieces.Current;
+                yield return chunks.Current;
             }
-            while (await pieces.MoveNextAsync().ConfigureAwait(false));
+            while (await chunks.MoveNextAsync().ConfigureAwait(false));
             yield break;
         }
     }
@@ -190,13 +190,13 @@ internal sealed class GrpcCalls : ICalls
                         yield break;
                     }
                 }
-                catch (Exception exception) when (exception is RpcException || IsOfWire(exception))
+                catch (Exception exception) when (exception is RpcException || Failures.IsTransportFailure(exception))
                 {
                     cancellationToken.ThrowIfCancellationRequested();
-                    throw Broken(endpoint, headers, exception);
+                    throw StreamFailure(endpoint, headers, exception);
                 }
 
-                _endpoints.Answered(endpoint);
+                _endpoints.Responded(endpoint);
                 yield return responses.Current;
             }
         }
@@ -221,6 +221,12 @@ internal sealed class GrpcCalls : ICalls
             await call.RequestStream.WriteAsync(request).ConfigureAwait(false);
             return (call, call.ResponseStream);
         }
+        catch (InvalidOperationException exception) when (exception is not ObjectDisposedException)
+        {
+            // This is how the library reports a stream that broke before its first request was sent.
+            call.Dispose();
+            throw new IOException(exception.Message, exception);
+        }
         catch
         {
             call.Dispose();
@@ -228,26 +234,23 @@ internal sealed class GrpcCalls : ICalls
         }
     }
 
-    // A stream that breaks while its first request is being sent may throw a transport exception instead of returning a status.
-    private static bool IsOfWire(Exception exception) => exception is IOException or HttpRequestException || exception is InvalidOperationException and not ObjectDisposedException;
-
-    private GranaryException Broken(Endpoint endpoint, Metadata? headers, Exception exception)
+    private GranaryException StreamFailure(Endpoint endpoint, Metadata? headers, Exception exception)
     {
-        if (exception is not RpcException answered)
+        if (exception is not RpcException status)
         {
             _endpoints.Failed(endpoint);
             return new GranaryException(exception.Message, StatusCode.Unavailable, mayHaveHappened: false, exception);
         }
 
-        if (_tokens.IsOutdated(answered) && headers is not null)
+        if (_tokens.IsRejection(status) && headers is not null)
         {
-            _tokens.Forget(headers);
+            _tokens.Discard(headers);
         }
-        else if (Failures.IsOfServer(answered) && headers is not null)
+        else if (Failures.IsUnavailable(status) && headers is not null)
         {
             _endpoints.Failed(endpoint);
         }
 
-        return Failures.Exception(answered, mayHaveHappened: false);
+        return Failures.Exception(status, mayHaveHappened: false);
     }
 }

@@ -9,13 +9,13 @@ internal sealed class Tokens(string? user, string? password, Endpoints endpoints
     public const string PermissionDenied = "etcdserver: permission denied";
 
     // For some calls etcd reports these errors without a specific status code and with a prefix, so they are matched by text.
-    private static readonly string[] Outdated = ["invalid auth token", "user name is empty", "revision of auth store is old"];
+    private static readonly string[] RejectionTexts = ["invalid auth token", "user name is empty", "revision of auth store is old"];
 
     private static readonly Metadata None = [];
 
     private readonly Lock _lock = new();
     private Metadata? _headers;
-    private Task<Metadata>? _getting;
+    private Task<Metadata>? _login;
 
     /// <summary>Returns the headers for a call, authenticating first if necessary.</summary>
     /// <param name="endpoint">The endpoint that is asked for a token if none is cached.</param>
@@ -29,7 +29,7 @@ internal sealed class Tokens(string? user, string? password, Endpoints endpoints
             return None;
         }
 
-        Task<Metadata> getting;
+        Task<Metadata> login;
         lock (_lock)
         {
             if (_headers is { } headers)
@@ -42,12 +42,12 @@ internal sealed class Tokens(string? user, string? password, Endpoints endpoints
                 throw new RpcException(new Status(StatusCode.DeadlineExceeded, "The deadline expired before an auth token could be requested."));
             }
 
-            getting = _getting ??= Observed(Get(endpoint, timeout));
+            login = _login ??= Observed(Refresh(endpoint, timeout));
         }
 
         try
         {
-            return await getting.WaitAsync(timeout, time, cancellationToken).ConfigureAwait(false);
+            return await login.WaitAsync(timeout, time, cancellationToken).ConfigureAwait(false);
         }
         catch (TimeoutException exception)
         {
@@ -56,29 +56,29 @@ internal sealed class Tokens(string? user, string? password, Endpoints endpoints
     }
 
     /// <summary>Whether a call that failed with this error should be retried with a new token.</summary>
-    public bool IsOutdated(RpcException exception) => user is not null && (exception.StatusCode == StatusCode.Unauthenticated || IsAboutToken(exception.Status.Detail));
+    public bool IsRejection(RpcException exception) => user is not null && (exception.StatusCode == StatusCode.Unauthenticated || IsTokenError(exception.Status.Detail));
 
     /// <summary>
     /// Whether a watch that was canceled for this reason should be retried with a new token. Older etcd versions report an unknown token as
     /// "permission denied".
     /// </summary>
-    public bool IsOutdated(string reason) => user is not null && (IsAboutToken(reason) || reason.Contains(PermissionDenied, StringComparison.Ordinal));
+    public bool IsRejection(string reason) => user is not null && (IsTokenError(reason) || reason.Contains(PermissionDenied, StringComparison.Ordinal));
 
     /// <summary>Whether an error text means that the server did not accept the token.</summary>
-    public static bool IsAboutToken(string reason) => Outdated.Any(text => reason.Contains(text, StringComparison.Ordinal));
+    public static bool IsTokenError(string reason) => RejectionTexts.Any(text => reason.Contains(text, StringComparison.Ordinal));
 
     /// <summary>Discards a rejected token, unless another call has already replaced it.</summary>
-    /// <param name="before">The headers of the rejected call.</param>
-    public void Forget(Metadata before)
+    /// <param name="rejected">The headers of the rejected call.</param>
+    public void Discard(Metadata rejected)
     {
         lock (_lock)
         {
-            _headers = _headers == before ? null : _headers;
+            _headers = _headers == rejected ? null : _headers;
         }
     }
 
     /// <summary>Discards the cached token unconditionally.</summary>
-    public void Forget()
+    public void Discard()
     {
         lock (_lock)
         {
@@ -87,27 +87,27 @@ internal sealed class Tokens(string? user, string? password, Endpoints endpoints
     }
 
     // Observes the exception, because all waiters may have canceled before the task fails.
-    private static Task<Metadata> Observed(Task<Metadata> getting)
+    private static Task<Metadata> Observed(Task<Metadata> login)
     {
-        getting.ContinueWith(static task => task.Exception, CancellationToken.None, TaskContinuationOptions.OnlyOnFaulted, TaskScheduler.Default);
-        return getting;
+        login.ContinueWith(static task => task.Exception, CancellationToken.None, TaskContinuationOptions.OnlyOnFaulted, TaskScheduler.Default);
+        return login;
     }
 
-    private async Task<Metadata> Get(Endpoint endpoint, TimeSpan timeout)
+    private async Task<Metadata> Refresh(Endpoint endpoint, TimeSpan timeout)
     {
         // Yield first: the caller still holds the lock, and may block its own thread.
         await Task.CompletedTask.ConfigureAwait(ConfigureAwaitOptions.ForceYielding);
         try
         {
-            var got = await Login(endpoint, timeout).ConfigureAwait(false);
+            var headers = await Authenticate(endpoint, timeout).ConfigureAwait(false);
             lock (_lock)
             {
-                _headers = got;
+                _headers = headers;
             }
 
-            return got;
+            return headers;
         }
-        catch (RpcException exception) when (Failures.IsOfServer(exception) || exception.StatusCode == StatusCode.DeadlineExceeded)
+        catch (RpcException exception) when (Failures.IsUnavailable(exception) || exception.StatusCode == StatusCode.DeadlineExceeded)
         {
             endpoints.Failed(endpoint);
             throw;
@@ -116,18 +116,18 @@ internal sealed class Tokens(string? user, string? password, Endpoints endpoints
         {
             lock (_lock)
             {
-                _getting = null;
+                _login = null;
             }
         }
     }
 
-    private async Task<Metadata> Login(Endpoint endpoint, TimeSpan timeout)
+    private async Task<Metadata> Authenticate(Endpoint endpoint, TimeSpan timeout)
     {
         try
         {
-            var login = await endpoint.Unary.Call(
+            var response = await endpoint.Unary.Call(
                 UnaryMethods.Authenticate, new AuthenticateRequest { Name = user, Password = password }, None, timeout, CancellationToken.None).ConfigureAwait(false);
-            return new Metadata { { "token", login.Token } };
+            return new Metadata { { "token", response.Token } };
         }
         catch (RpcException exception) when (exception is { StatusCode: StatusCode.FailedPrecondition, Status.Detail: "etcdserver: authentication is not enabled" })
         {

@@ -54,7 +54,7 @@ internal sealed class UnaryCalls(CallInvoker invoker, TimeSpan connectTimeout) :
                 { StatusCode: StatusCode.Cancelled or StatusCode.DeadlineExceeded } when outgoing.TryAbandon() => NotSent(ConnectTimedOut),
                 { StatusCode: StatusCode.Cancelled or StatusCode.DeadlineExceeded } status when cancellation.IsCancellationRequested || status is { StatusCode: StatusCode.DeadlineExceeded, Detail: "" } =>
                     Failure(StatusCode.DeadlineExceeded, string.Create(CultureInfo.InvariantCulture, $"The server did not respond within {timeout.TotalSeconds:0.###} s.")),
-                { DebugException: { } cause } when Failures.IsOfTransport(exception) =>
+                { DebugException: { } cause } when Failures.IsTransportFailure(exception) =>
                     Failure(StatusCode.Unavailable, Failures.IsConnectTimeout(cause) ? ConnectTimedOut : cause.Message, cause),
 
                 // Only the library's texts identify these cases. An incomplete response is worth a retry on another endpoint.

@@ -96,12 +96,12 @@ internal static class WatchCalls
         return revision;
     }
 
-    private static WatchEvent Event(ReadOnlySpan<byte> told)
+    private static WatchEvent Event(ReadOnlySpan<byte> message)
     {
         var isDeletion = false;
-        KeyValue? pair = null;
+        KeyValue? keyValue = null;
         KeyValue? previous = null;
-        for (var fields = new WireFields(told); fields.Next();)
+        for (var fields = new WireFields(message); fields.Next();)
         {
             switch (fields.Number)
             {
@@ -109,23 +109,23 @@ internal static class WatchCalls
                     isDeletion = fields.Value == (long)Protos.Event.Types.EventType.Delete;
                     break;
                 case 2:
-                    pair = Pair(fields.Bytes);
+                    keyValue = ReadKeyValue(fields.Bytes);
                     break;
                 case 3:
-                    previous = Pair(fields.Bytes);
+                    previous = ReadKeyValue(fields.Bytes);
                     break;
             }
         }
 
-        return new WatchEvent { IsDeletion = isDeletion, KeyValue = pair ?? throw new IOException("Cannot parse the response: an event has no key."), Previous = previous };
+        return new WatchEvent { IsDeletion = isDeletion, KeyValue = keyValue ?? throw new IOException("Cannot parse the response: an event has no key."), Previous = previous };
     }
 
-    private static KeyValue Pair(ReadOnlySpan<byte> pair)
+    private static KeyValue ReadKeyValue(ReadOnlySpan<byte> keyValue)
     {
         Bytes key = default;
         Bytes value = default;
         var (createRevision, modRevision, version, lease) = (0L, 0L, 0L, 0L);
-        for (var fields = new WireFields(pair); fields.Next();)
+        for (var fields = new WireFields(keyValue); fields.Next();)
         {
             switch (fields.Number)
             {

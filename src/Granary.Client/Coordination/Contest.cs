@@ -24,7 +24,7 @@ internal sealed class Contest(IGranaryClient client, Bytes name, GranaryLease le
     public async Task<bool> Enter(Bytes value, CancellationToken cancellationToken)
     {
         var oldest = Op.Range(_all, new RangeOptions { Limit = 1, SortBy = SortTarget.CreateRevision });
-        var entered = await Persistence.UntilAnswered(
+        var entered = await Retry.UntilResponse(
             () => client.Txn()
                 .If(When.IsMissing(Key))
                 .Then(Op.Put(Key, value, new PutOptions { LeaseId = lease.Id }), oldest)
@@ -42,7 +42,7 @@ internal sealed class Contest(IGranaryClient client, Bytes name, GranaryLease le
         var options = new RangeOptions { MaxCreateRevision = _entered, SortBy = SortTarget.CreateRevision, Descending = true, Limit = 2 };
         while (true)
         {
-            var last = await Persistence.UntilAnswered(() => client.RangeAsync(_all, options, cancellationToken), cancellationToken).ConfigureAwait(false);
+            var last = await Retry.UntilResponse(() => client.RangeAsync(_all, options, cancellationToken), cancellationToken).ConfigureAwait(false);
             if (last.KeyValues.Count == 0 || last.KeyValues[0].Key != Key)
             {
                 throw new LeaseLostException(lease.Id);

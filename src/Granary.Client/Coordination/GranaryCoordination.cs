@@ -11,7 +11,7 @@ public static class GranaryCoordination
     /// <summary>The default TTL of a lock or leadership: how long it remains held after its holder crashes or disconnects.</summary>
     public static TimeSpan DefaultTimeToLive { get; } = TimeSpan.FromSeconds(15);
 
-    private static readonly TimeSpan LongestGoodbye = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan MaxRevokeWait = TimeSpan.FromSeconds(1);
 
     /// <summary>Acquires a lock, waiting until it is free. Waiters acquire it in the order of their requests.</summary>
     /// <param name="client">The client.</param>
@@ -94,7 +94,7 @@ public static class GranaryCoordination
                 // The leader is read again even if the watch ended with a compaction.
                 hasNext = await updates.HasNext().ConfigureAwait(false);
                 var before = leader;
-                (leader, revision) = await Persistence.UntilAnswered(() => Leader(client, election, cancellationToken), cancellationToken).ConfigureAwait(false);
+                (leader, revision) = await Retry.UntilResponse(() => Leader(client, election, cancellationToken), cancellationToken).ConfigureAwait(false);
                 if (leader?.ModRevision != before?.ModRevision)
                 {
                     yield return leader;
@@ -139,7 +139,7 @@ public static class GranaryCoordination
 
             // A canceled caller does not wait for an unresponsive server: the lease expires by itself.
             var ending = lease.DisposeAsync().AsTask();
-            await ending.WaitAsync(LongestGoodbye, CancellationToken.None).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await ending.WaitAsync(MaxRevokeWait, CancellationToken.None).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             if (isLost)
             {
                 throw new LeaseLostException(lease.Id);

@@ -28,7 +28,7 @@ public static class GranaryFollowing
         ArgumentNullException.ThrowIfNull(client);
         while (true)
         {
-            var state = await Persistence.UntilAnswered(() => Read(client, range, cancellationToken), cancellationToken).ConfigureAwait(false);
+            var state = await Retry.UntilResponse(() => Read(client, range, cancellationToken), cancellationToken).ConfigureAwait(false);
             yield return state;
             var options = new WatchOptions { StartRevision = state.Revision + 1 };
             await using var updates = client.WatchAsync(range, options, cancellationToken).GetAsyncEnumerator(cancellationToken);
@@ -49,13 +49,13 @@ public static class GranaryFollowing
             try
             {
                 var newest = await client.RangeAsync(range, new RangeOptions { Limit = 1, KeysOnly = true }, cancellationToken).ConfigureAwait(false);
-                var pairs = ImmutableSortedDictionary.CreateBuilder<Bytes, KeyValue>();
-                await foreach (var pair in client.EnumerateAsync(range, newest.Revision, cancellationToken: cancellationToken).ConfigureAwait(false))
+                var keyValues = ImmutableSortedDictionary.CreateBuilder<Bytes, KeyValue>();
+                await foreach (var keyValue in client.EnumerateAsync(range, newest.Revision, cancellationToken: cancellationToken).ConfigureAwait(false))
                 {
-                    pairs.Add(pair.Key, pair);
+                    keyValues.Add(keyValue.Key, keyValue);
                 }
 
-                return new RangeState(newest.Revision, pairs.ToImmutable());
+                return new RangeState(newest.Revision, keyValues.ToImmutable());
             }
             catch (CompactedException)
             {

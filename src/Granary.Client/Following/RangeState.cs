@@ -9,19 +9,19 @@ public sealed record RangeState(long Revision, ImmutableSortedDictionary<Bytes, 
 {
     internal RangeState With(WatchUpdate update)
     {
-        var pairs = Pairs.ToBuilder();
+        var keyValues = Pairs.ToBuilder();
         foreach (var change in update.Events)
         {
             if (change.IsDeletion)
             {
-                pairs.Remove(change.Key);
+                keyValues.Remove(change.Key);
             }
             else
             {
-                pairs[change.Key] = change.KeyValue;
+                keyValues[change.Key] = change.KeyValue;
             }
         }
 
-        return new RangeState(update.Revision, pairs.ToImmutable());
+        return new RangeState(update.Revision, keyValues.ToImmutable());
     }
 }

@@ -87,7 +87,7 @@ public readonly struct KeyRange : IEquatable<KeyRange>
     internal static KeyRange Of(Google.Protobuf.ByteString key, Google.Protobuf.ByteString end) => new(Bytes.Of(key), Bytes.Of(end));
 
     /// <summary>Returns the part of this range after a key.</summary>
-    internal KeyRange Behind(Bytes key)
+    internal KeyRange After(Bytes key)
     {
         var next = new byte[key.Length + 1];
         key.Span.CopyTo(next);

@@ -21,15 +21,15 @@ public sealed record KeyValue
     /// <summary>The ID of the lease that the key is attached to, or 0 for none.</summary>
     public required long LeaseId { get; init; }
 
-    internal static KeyValue Of(Protos.KeyValue pair) => new()
+    internal static KeyValue Of(Protos.KeyValue keyValue) => new()
     {
-        Key = Bytes.Of(pair.Key),
-        Value = Bytes.Of(pair.Value),
-        CreateRevision = pair.CreateRevision,
-        ModRevision = pair.ModRevision,
-        Version = pair.Version,
-        LeaseId = pair.Lease,
+        Key = Bytes.Of(keyValue.Key),
+        Value = Bytes.Of(keyValue.Value),
+        CreateRevision = keyValue.CreateRevision,
+        ModRevision = keyValue.ModRevision,
+        Version = keyValue.Version,
+        LeaseId = keyValue.Lease,
     };
 
-    internal static KeyValue? OfOrNull(Protos.KeyValue? pair) => pair is null ? null : Of(pair);
+    internal static KeyValue? OfOrNull(Protos.KeyValue? keyValue) => keyValue is null ? null : Of(keyValue);
 }

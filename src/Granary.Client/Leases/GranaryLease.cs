@@ -8,28 +8,28 @@ namespace Granary.Client;
 /// </summary>
 public sealed class GranaryLease : IAsyncDisposable
 {
-    private static readonly TimeSpan Pause = TimeSpan.FromMilliseconds(200);
-    private static readonly TimeSpan LongestPart = TimeSpan.FromDays(1);
-    private static readonly TimeSpan LongestMargin = TimeSpan.FromSeconds(1);
-    private static readonly TimeSpan LongestGoodbye = TimeSpan.FromSeconds(10);
+    private static readonly TimeSpan RetryInterval = TimeSpan.FromMilliseconds(200);
+    private static readonly TimeSpan MaxWait = TimeSpan.FromDays(1);
+    private static readonly TimeSpan MaxMargin = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan MaxRevokeWait = TimeSpan.FromSeconds(10);
 
     private readonly ICalls _calls;
     private readonly TimeProvider _time;
-    private readonly CancellationTokenSource _ending = new();
+    private readonly CancellationTokenSource _disposing = new();
     private readonly CancellationTokenSource _lost = new();
     private readonly Task _renewing;
 
     // When the last successful grant or renewal was sent. The lease cannot expire earlier than one TTL after this.
-    private long _proved;
+    private long _renewedAt;
     private int _isDisposed;
     private Task _monitoring = Task.CompletedTask;
 
     // The server reported that the lease is gone. A lease that is lost only by this client's clock may still exist.
-    private volatile bool _hasEnded;
+    private volatile bool _isExpired;
 
     internal GranaryLease(ICalls calls, TimeProvider time, long id, TimeSpan timeToLive, long granted)
     {
-        (_calls, _time, Id, TimeToLive, _proved) = (calls, time, id, timeToLive, granted);
+        (_calls, _time, Id, TimeToLive, _renewedAt) = (calls, time, id, timeToLive, granted);
         Lost = _lost.Token;
         _renewing = Task.Run(Renew);
     }
@@ -67,17 +67,17 @@ public sealed class GranaryLease : IAsyncDisposable
             return;
         }
 
-        await _ending.CancelAsync().ConfigureAwait(false);
+        await _disposing.CancelAsync().ConfigureAwait(false);
         await Task.WhenAll(_renewing, _monitoring).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
 
         // Work under this lease must be canceled before the next holder can start.
         await _lost.CancelAsync().ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        if (!_hasEnded)
+        if (!_isExpired)
         {
-            using var patience = new CancellationTokenSource(Shorter(TimeToLive, LongestGoodbye), _time);
+            using var timeout = new CancellationTokenSource(Min(TimeToLive, MaxRevokeWait), _time);
             try
             {
-                await _calls.Ask(UnaryMethods.LeaseRevoke, new LeaseRevokeRequest { ID = Id }, patience.Token).ConfigureAwait(false);
+                await _calls.Ask(UnaryMethods.LeaseRevoke, new LeaseRevokeRequest { ID = Id }, timeout.Token).ConfigureAwait(false);
             }
             catch (Exception exception) when (exception is GranaryException or OperationCanceledException or ObjectDisposedException)
             {
@@ -85,21 +85,21 @@ public sealed class GranaryLease : IAsyncDisposable
             }
         }
 
-        _ending.Dispose();
+        _disposing.Dispose();
         _lost.Dispose();
     }
 
     /// <summary>Also signals <see cref="Lost"/> when a monitor completes.</summary>
     internal void LoseWhen(Func<CancellationToken, Task> monitor) => _monitoring = Task.Run(async () =>
     {
-        await monitor(_ending.Token).ConfigureAwait(false);
+        await monitor(_disposing.Token).ConfigureAwait(false);
 
         // Not awaited, because a callback may dispose of this lease, which waits for this task.
         _ = _lost.CancelAsync();
     });
 
     // How much longer the holder may rely on the lease. A margin is subtracted, because signaling the loss takes time too.
-    private TimeSpan Remaining => TimeToLive - Shorter(TimeToLive / 10, LongestMargin) - _time.GetElapsedTime(Volatile.Read(ref _proved));
+    private TimeSpan Remaining => TimeToLive - Min(TimeToLive / 10, MaxMargin) - _time.GetElapsedTime(Volatile.Read(ref _renewedAt));
 
     private async Task Renew()
     {
@@ -107,12 +107,12 @@ public sealed class GranaryLease : IAsyncDisposable
         {
             do
             {
-                var wait = Shorter(TimeToLive / 3, LongestPart) - _time.GetElapsedTime(Volatile.Read(ref _proved));
-                await Task.Delay(wait > TimeSpan.Zero ? wait : TimeSpan.Zero, _time, _ending.Token).ConfigureAwait(false);
+                var wait = Min(TimeToLive / 3, MaxWait) - _time.GetElapsedTime(Volatile.Read(ref _renewedAt));
+                await Task.Delay(wait > TimeSpan.Zero ? wait : TimeSpan.Zero, _time, _disposing.Token).ConfigureAwait(false);
             }
             while (await TryRenew().ConfigureAwait(false));
         }
-        catch (OperationCanceledException) when (_ending.IsCancellationRequested)
+        catch (OperationCanceledException) when (_disposing.IsCancellationRequested)
         {
             return;
         }
@@ -129,20 +129,20 @@ public sealed class GranaryLease : IAsyncDisposable
     {
         while (Remaining is var remaining && remaining > TimeSpan.Zero)
         {
-            var asked = _time.GetTimestamp();
+            var sentAt = _time.GetTimestamp();
             try
             {
-                var renewed = await _calls.Ask(UnaryMethods.LeaseKeepAlive, new LeaseKeepAliveRequest { ID = Id }, _ending.Token, remaining).ConfigureAwait(false);
-                Volatile.Write(ref _proved, asked);
-                _hasEnded = renewed.TTL <= 0;
-                return !_hasEnded;
+                var renewed = await _calls.Ask(UnaryMethods.LeaseKeepAlive, new LeaseKeepAliveRequest { ID = Id }, _disposing.Token, remaining).ConfigureAwait(false);
+                Volatile.Write(ref _renewedAt, sentAt);
+                _isExpired = renewed.TTL <= 0;
+                return !_isExpired;
             }
             catch (GranaryException)
             {
                 remaining = Remaining;
                 if (remaining > TimeSpan.Zero)
                 {
-                    await Task.Delay(Shorter(Pause, remaining), _time, _ending.Token).ConfigureAwait(false);
+                    await Task.Delay(Min(RetryInterval, remaining), _time, _disposing.Token).ConfigureAwait(false);
                 }
             }
         }
@@ -150,5 +150,5 @@ public sealed class GranaryLease : IAsyncDisposable
         return false;
     }
 
-    private static TimeSpan Shorter(TimeSpan one, TimeSpan other) => one < other ? one : other;
+    private static TimeSpan Min(TimeSpan one, TimeSpan other) => one < other ? one : other;
 }

@@ -72,8 +72,8 @@ public sealed class Txn
         // etcd treats a transaction without operations as serializable, so its conditions could see stale data. A read makes it
         // linearizable.
         var read = new RequestOp { RequestRange = new RangeRequest { Key = _request.Compare[0].Key, KeysOnly = true } };
-        var asked = new TxnRequest { Compare = { _request.Compare }, Success = { read }, Failure = { read } };
-        return TxnResult.Of(await _calls.Ask(UnaryMethods.ReadTxn, asked, cancellationToken).ConfigureAwait(false)) with { Results = [] };
+        var readOnly = new TxnRequest { Compare = { _request.Compare }, Success = { read }, Failure = { read } };
+        return TxnResult.Of(await _calls.Ask(UnaryMethods.ReadTxn, readOnly, cancellationToken).ConfigureAwait(false)) with { Results = [] };
     }
 
     private static bool IsRead(TxnRequest request) => request.Success.Concat(request.Failure).All(static operation => operation.RequestCase switch

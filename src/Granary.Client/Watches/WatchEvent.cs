@@ -27,10 +27,10 @@ public sealed record WatchEvent
     /// <summary>The revision of the change.</summary>
     public long Revision => KeyValue.ModRevision;
 
-    internal static WatchEvent Of(Event told) => new()
+    internal static WatchEvent Of(Event message) => new()
     {
-        IsDeletion = told.Type == Event.Types.EventType.Delete,
-        KeyValue = KeyValue.Of(told.Kv),
-        Previous = KeyValue.OfOrNull(told.PrevKv),
+        IsDeletion = message.Type == Event.Types.EventType.Delete,
+        KeyValue = KeyValue.Of(message.Kv),
+        Previous = KeyValue.OfOrNull(message.PrevKv),
     };
 }

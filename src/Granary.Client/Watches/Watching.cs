@@ -9,26 +9,26 @@ namespace Granary.Client;
 internal sealed class Watching(ICalls calls, KeyRange range, WatchOptions options, TimeProvider time)
 {
     // A server may not know a token, and that can happen repeatedly while servers join and leave.
-    private const int MaxRefusals = 3;
+    private const int MaxRejections = 3;
 
-    private static readonly TimeSpan ShortestPause = TimeSpan.FromMilliseconds(20);
-    private static readonly TimeSpan LongestPause = TimeSpan.FromSeconds(2);
+    private static readonly TimeSpan MinBackoff = TimeSpan.FromMilliseconds(20);
+    private static readonly TimeSpan MaxBackoff = TimeSpan.FromSeconds(2);
 
     // Events received but not yet delivered: the rest of their revision may be in the next fragment.
     private readonly List<WatchEvent> _pending = [];
 
     // The revision to resume from, or 0 if it is not known yet. Every earlier revision has been delivered.
     private long _next = options.StartRevision;
-    private int _refusals;
+    private int _rejections;
 
     /// <exception cref="CompactedException">The next revision has been compacted.</exception>
     /// <exception cref="GranaryException">The user may not watch the range, or the server rejected the watch.</exception>
     public async IAsyncEnumerable<WatchUpdate> Run([EnumeratorCancellation] CancellationToken cancellationToken)
     {
-        var isTold = false;
-        for (var pause = ShortestPause; ; pause = pause * 2 < LongestPause ? pause * 2 : LongestPause)
+        var hasDelivered = false;
+        for (var backoff = MinBackoff; ; backoff = backoff * 2 < MaxBackoff ? backoff * 2 : MaxBackoff)
         {
-            if (_next > 0 || await HasBegun(cancellationToken).ConfigureAwait(false))
+            if (_next > 0 || await TryReadStartRevision(cancellationToken).ConfigureAwait(false))
             {
                 await using var parts = calls.Watch(options.Request(range, _next), cancellationToken).GetAsyncEnumerator(cancellationToken);
                 while (await HasNext(parts, cancellationToken).ConfigureAwait(false))
@@ -39,11 +39,11 @@ internal sealed class Watching(ICalls calls, KeyRange range, WatchOptions option
                         continue;
                     }
 
-                    _refusals = 0;
-                    pause = isCreation ? pause : ShortestPause;
-                    if (update.Events.Count > 0 || (options.ReportProgress && !(isTold && isCreation)))
+                    _rejections = 0;
+                    backoff = isCreation ? backoff : MinBackoff;
+                    if (update.Events.Count > 0 || (options.ReportProgress && !(hasDelivered && isCreation)))
                     {
-                        isTold = true;
+                        hasDelivered = true;
                         yield return update;
                     }
                 }
@@ -53,12 +53,12 @@ internal sealed class Watching(ICalls calls, KeyRange range, WatchOptions option
                 Telemetry.Resumed();
             }
 
-            await Task.Delay(pause, time, cancellationToken).ConfigureAwait(false);
+            await Task.Delay(backoff, time, cancellationToken).ConfigureAwait(false);
         }
     }
 
     // Reads the revision to start after. The watch's first response cannot supply it, because it may be created after the first changes.
-    private async ValueTask<bool> HasBegun(CancellationToken cancellationToken)
+    private async ValueTask<bool> TryReadStartRevision(CancellationToken cancellationToken)
     {
         try
         {
@@ -66,7 +66,7 @@ internal sealed class Watching(ICalls calls, KeyRange range, WatchOptions option
             _next = now.Header.Revision + 1;
             return true;
         }
-        catch (GranaryException exception) when (exception.IsPassing)
+        catch (GranaryException exception) when (exception.IsTransient)
         {
             return false;
         }
@@ -95,10 +95,10 @@ internal sealed class Watching(ICalls calls, KeyRange range, WatchOptions option
                 return null;
             }
 
-            var told = _pending.GetRange(0, whole);
+            var complete = _pending.GetRange(0, whole);
             _pending.RemoveRange(0, whole);
-            _next = told[^1].Revision + 1;
-            return new WatchUpdate(_next - 1, told);
+            _next = complete[^1].Revision + 1;
+            return new WatchUpdate(_next - 1, complete);
         }
 
         WatchEvent[] events = _pending.Count == 0 ? part.Events : [.. _pending, .. part.Events];
@@ -119,8 +119,8 @@ internal sealed class Watching(ICalls calls, KeyRange range, WatchOptions option
         }
         catch (GranaryException exception) when (!cancellationToken.IsCancellationRequested)
         {
-            var isRefused = exception.StatusCode is StatusCode.Unauthenticated or StatusCode.PermissionDenied;
-            if (isRefused ? ++_refusals < MaxRefusals : exception.IsPassing || exception.StatusCode is StatusCode.Internal or StatusCode.Unknown or StatusCode.Cancelled)
+            var isRejected = exception.StatusCode is StatusCode.Unauthenticated or StatusCode.PermissionDenied;
+            if (isRejected ? ++_rejections < MaxRejections : exception.IsTransient || exception.StatusCode is StatusCode.Internal or StatusCode.Unknown or StatusCode.Cancelled)
             {
                 return false;
             }
