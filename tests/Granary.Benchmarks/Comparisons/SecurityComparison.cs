@@ -52,9 +52,9 @@ internal sealed class SecurityComparison(CompareOptions options, Report report)
             await using var server = await Server.Start(product, cancellationToken, ports.Flags);
             await Fill.Run(new Uri(ports.Plain), _keys, cancellationToken);
             await InTurn(
-                table, $"{product}, ", server,
-                () => Task.FromResult((ports.Plain, (Credentials?)null)),
-                () => Task.FromResult((ports.Secure, (Credentials?)ports.Trust)),
+                table, $"{product}, ",
+                () => Task.FromResult(new Setup(server, ports.Plain)),
+                () => Task.FromResult(new Setup(server, ports.Secure, ports.Trust)),
                 cancellationToken);
         }
     }
@@ -66,9 +66,9 @@ internal sealed class SecurityComparison(CompareOptions options, Report report)
         await Fill.Run(new Uri(without.Address), _keys, cancellationToken);
         await Fill.Run(new Uri(with.Address), _keys, cancellationToken);
         await InTurn(
-            table, "audit, ", with,
-            () => Task.FromResult((without.Address, (Credentials?)null)),
-            () => Task.FromResult((with.Address, (Credentials?)new Credentials())),
+            table, "audit, ",
+            () => Task.FromResult(new Setup(without, without.Address)),
+            () => Task.FromResult(new Setup(with, with.Address)),
             cancellationToken);
     }
 
@@ -80,7 +80,7 @@ internal sealed class SecurityComparison(CompareOptions options, Report report)
         await SetUp(endpoint, cancellationToken);
         var root = "";
         await InTurn(
-            table, "", server,
+            table, "",
             async () =>
             {
                 if (root.Length > 0)
@@ -89,7 +89,7 @@ internal sealed class SecurityComparison(CompareOptions options, Report report)
                     await connection.Auth.AuthDisableAsync(new AuthDisableRequest(), cancellationToken: cancellationToken);
                 }
 
-                return (server.Address, null);
+                return new Setup(server, server.Address);
             },
             async () =>
             {
@@ -97,7 +97,7 @@ internal sealed class SecurityComparison(CompareOptions options, Report report)
                 await connection.Auth.AuthEnableAsync(new AuthEnableRequest(), cancellationToken: cancellationToken);
                 root = (await connection.Auth.AuthenticateAsync(new AuthenticateRequest { Name = "root", Password = "r" }, cancellationToken: cancellationToken)).Token;
                 var token = (await connection.Auth.AuthenticateAsync(new AuthenticateRequest { Name = "u0", Password = "p" }, cancellationToken: cancellationToken)).Token;
-                return (server.Address, new Credentials(Token: token));
+                return new Setup(server, server.Address, new Credentials(Token: token));
             },
             cancellationToken);
     }
@@ -105,9 +105,8 @@ internal sealed class SecurityComparison(CompareOptions options, Report report)
     private async Task InTurn(
         ComparisonTable table,
         string who,
-        Server server,
-        Func<Task<(string Address, Credentials? Credentials)>> without,
-        Func<Task<(string Address, Credentials? Credentials)>> with,
+        Func<Task<Setup>> without,
+        Func<Task<Setup>> with,
         CancellationToken cancellationToken)
     {
         foreach (var workload in Workloads)
@@ -115,8 +114,8 @@ internal sealed class SecurityComparison(CompareOptions options, Report report)
             var figures = (Without: new List<double>(), With: new List<double>());
             for (var round = 0; round < options.Rounds; round++)
             {
-                figures.Without.Add(await Measure(await without()));
-                figures.With.Add(await Measure(await with()));
+                figures.Without.Add(await Measure(await without(), "without"));
+                figures.With.Add(await Measure(await with(), "with"));
             }
 
             // Of each round's two, which were measured one right after the other: the machine changes its speed in between.
@@ -124,7 +123,7 @@ internal sealed class SecurityComparison(CompareOptions options, Report report)
             var (plain, secured) = (Median.Of(figures.Without, static figure => figure), Median.Of(figures.With, static figure => figure));
             table.Row($"{who}{workload}", "F0", Better.More, plain, secured, ratio, isPrincipal: true);
 
-            async Task<double> Measure((string Address, Credentials? Credentials) target)
+            async Task<double> Measure(Setup target, string label)
             {
                 var result = await LoadRun.Run(
                     new LoadOptions
@@ -136,10 +135,10 @@ internal sealed class SecurityComparison(CompareOptions options, Report report)
                         Keys = _keys,
                         Warmup = options.Warmup,
                         Duration = options.Duration,
-                        ServerProcessId = server.ProcessId,
+                        ServerProcessId = target.Server.ProcessId,
                     },
                     cancellationToken);
-                await Console.Error.WriteLineAsync($"{who}{workload}, {(target.Credentials is null ? "without" : "with")}: {result}");
+                await Console.Error.WriteLineAsync($"{who}{workload}, {label}: {result}");
                 return result.Errors == 0 ? result.RequestsPerSecond : throw new InvalidOperationException($"{result.Errors} calls failed: {result}");
             }
         }
@@ -194,4 +193,7 @@ internal sealed class SecurityComparison(CompareOptions options, Report report)
             }
         }));
     }
+
+    /// <summary>One side of a comparison. The CPU time is sampled from the process of <paramref name="Server"/>.</summary>
+    private sealed record Setup(Server Server, string Address, Credentials? Credentials = null);
 }
