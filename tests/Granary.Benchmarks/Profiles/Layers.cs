@@ -1,10 +1,10 @@
 namespace Granary.Benchmarks.Profiles;
 
-/// <summary>The parts of the native server that its processor time is told by. The names of its methods are in granary.dbg beside it.</summary>
+/// <summary>Attributes the native server's CPU samples to layers. Its symbols are in granary.dbg, next to the program.</summary>
 internal static class Layers
 {
     /// <summary>Threads without work that look for some before they sleep.</summary>
-    public const string Looking = "threads that look for work";
+    public const string Looking = "spinning threads";
 
     private const string Else = "thread pool, system";
 
@@ -12,24 +12,32 @@ internal static class Layers
     private static readonly (string Frame, string Layer)[] Calls =
     [
         ("LowLevelLifoSemaphore", Looking),
-        ("rocksdb_get", "RocksDB: looking up pairs"),
-        ("rocksdb_write", "RocksDB: taking changes"),
+        ("rocksdb_get", "RocksDB: lookups"),
+        ("rocksdb_write", "RocksDB: inserts"),
         ("librocksdb.so", "RocksDB: snapshots, cursors"),
     ];
 
     // How the names begin of the runtime's functions that are not its collector's: what allocates, stores references and dispatches calls.
     private static readonly string[] Runtime = ["Rh", "S_P_CoreLib_System_Runtime_TypeCast", "S_P_CoreLib_System_Runtime_CachedInterfaceDispatch"];
 
-    // Else the innermost frame decides that is of one of these assemblies, with which a method's name begins. Those of the system are on behalf of their callers.
+    // Otherwise the innermost frame from one of these assemblies determines the layer. A symbol starts with its assembly's name, and the first prefix that matches
+    // wins. Frames of other assemblies count toward their callers.
     private static readonly (string Assembly, string Layer)[] Assemblies =
     [
         ("Granary_Storage", "replica"),
-        ("Granary_Log", "log"),
+        ("Granary_Log", "record log"),
+        ("Granary_Replication_Postgres", "PostgreSQL log"),
+        ("Npgsql", "PostgreSQL log"),
+        ("Granary_Replication", "commit log"),
         ("Granary_Mvcc", "evaluation"),
         ("Granary_Grains", "grains"),
-        ("granary", "facade"),
-        ("Granary_Protos", "messages"),
-        ("Google_Protobuf", "messages"),
+        ("Granary_Api", "API services"),
+        ("Granary_Gateway", "JSON gateway"),
+        ("Granary_Hosting", "hosting, gRPC transport"),
+        ("granary", "hosting, gRPC transport"),
+        ("Granary_Console", "metrics"),
+        ("Granary_Protos", "protobuf messages"),
+        ("Google_Protobuf", "protobuf messages"),
         ("Granary_Streams", "Orleans"),
         ("Orleans", "Orleans"),
         ("Grpc", "gRPC"),
@@ -45,7 +53,7 @@ internal static class Layers
     {
         if (thread.StartsWith("rocksdb:", StringComparison.Ordinal))
         {
-            return "RocksDB: writing and rewriting files";
+            return "RocksDB: flushes and compactions";
         }
 
         foreach (var (part, layer) in Calls)
