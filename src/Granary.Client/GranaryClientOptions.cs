@@ -1,3 +1,4 @@
+using System.Net.Security;
 using System.Security.Cryptography.X509Certificates;
 
 namespace Granary.Client;
@@ -42,6 +43,15 @@ public sealed class GranaryClientOptions
     /// How long the client waits for the response to a keep-alive ping before it closes the connection. The default is 5 seconds.
     /// </summary>
     public TimeSpan KeepAlivePingTimeout { get; set; } = TimeSpan.FromSeconds(5);
+
+    /// <summary>Complete TLS settings, which replace <see cref="ClientCertificate"/> and <see cref="TrustedAuthorities"/>.</summary>
+    internal SslClientAuthenticationOptions? Tls { get; init; }
+
+    /// <summary>
+    /// Whether a call fails immediately if the server is unavailable, or has authentication disabled although a user is set. This suits a command that reports
+    /// the cause to its user. A rejected token is still renewed.
+    /// </summary>
+    internal bool FailsFast { get; init; }
 
     /// <exception cref="ArgumentException">An option is missing or invalid. The message names it.</exception>
     internal void Validate()

@@ -180,6 +180,41 @@ public sealed class ImportTests : SnapshotTest
     }
 
     [Fact]
+    public async Task An_import_logs_in_again_when_the_source_rejects_its_token()
+    {
+        await using var source = await Server.Start(Product.Etcd, Stop, "--bcrypt-cost=4");
+        await Put(source, "large", new string('v', 1_000_000));
+        await Etcdctl("user add root:secret", "user grant-role root root", "auth enable");
+
+        // Disabling authentication invalidates all tokens.
+        await using var proxy = new CuttingProxy(source.Endpoint, 500_000, cuts: 1, whenCut: () => Etcdctl("--user root:secret auth disable", "auth enable"));
+        var run = await Tool.Granary(Stop, "import", "--from", proxy.Endpoint, "--user", "root:secret", "--data-dir", PathOf("data"));
+        MustSucceed(run);
+        Assert.Equal(0, proxy.CutsLeft);
+
+        // The rejected token does not count as another lost connection.
+        Assert.Single(run.Error.Split('\n'), static line => line.Contains("lost the connection", StringComparison.Ordinal));
+
+        async Task Etcdctl(params string[] commands)
+        {
+            foreach (var command in commands)
+            {
+                MustSucceed(await Tool.Etcdctl(source, Stop, command.Split(' ')));
+            }
+        }
+    }
+
+    [Fact]
+    public async Task A_user_is_an_error_if_the_source_has_authentication_disabled()
+    {
+        await using var source = await Server.Start(Product.Etcd, Stop);
+        var run = await Tool.Granary(Stop, "import", "--from", source.Endpoint, "--user", "root:secret", "--data-dir", PathOf("data"));
+        Assert.Equal(1, run.ExitCode);
+        Assert.Contains("authentication is not enabled", run.Error, StringComparison.Ordinal);
+        Assert.Empty(Directory.EnumerateFileSystemEntries(PathOf("")));
+    }
+
+    [Fact]
     public async Task A_source_that_stays_away_is_given_up_with_nothing_left()
     {
         await using var source = await Server.Start(Product.Etcd, Stop);

@@ -46,6 +46,12 @@ internal sealed class Endpoint : IDisposable
             // Servers treat pings on a connection without calls as abuse.
             KeepAlivePingPolicy = HttpKeepAlivePingPolicy.WithActiveRequests,
         };
+        if (options.Tls is { } tls)
+        {
+            handler.SslOptions = tls;
+            return handler;
+        }
+
         if (options.ClientCertificate is { } certificate)
         {
             handler.SslOptions.LocalCertificateSelectionCallback = (_, _, _, _, _) => certificate;

@@ -21,14 +21,15 @@ internal sealed class GrpcCalls : ICalls
     private readonly Endpoints _endpoints;
     private readonly Tokens _tokens;
     private readonly TimeSpan _timeout;
+    private readonly bool _failsFast;
     private readonly TimeProvider _time;
 
     public GrpcCalls(GranaryClientOptions options, TimeProvider time)
     {
         options.Validate();
         _endpoints = new Endpoints([.. options.Endpoints.Select(address => new Endpoint(address, options))], time);
-        _tokens = new Tokens(options.UserName, options.Password, _endpoints, time);
-        (_timeout, _time) = (options.CallTimeout, time);
+        _tokens = new Tokens(options.UserName, options.Password, requiresAuthentication: options.FailsFast, _endpoints, time);
+        (_timeout, _failsFast, _time) = (options.CallTimeout, options.FailsFast, time);
     }
 
     public async Task<TResponse> Ask<TRequest, TResponse>(
@@ -87,7 +88,7 @@ internal sealed class GrpcCalls : ICalls
                         _endpoints.Failed(endpoint);
                     }
 
-                    if ((method.Kind != CallKind.Write || !isSent) && Remaining() > minAttemptTime * 2)
+                    if (!_failsFast && (method.Kind != CallKind.Write || !isSent) && Remaining() > minAttemptTime * 2)
                     {
                         continue;
                     }
@@ -115,9 +116,17 @@ internal sealed class GrpcCalls : ICalls
         TimeSpan AttemptTimeout(bool isRetryable) => isRetryable && _endpoints.Count > 1 && timeout / 2 < Remaining() ? timeout / 2 : Remaining();
     }
 
-    public async IAsyncEnumerable<WatchPart> Watch(WatchCreateRequest request, [EnumeratorCancellation] CancellationToken cancellationToken)
+    public IAsyncEnumerable<WatchPart> Watch(WatchCreateRequest request, CancellationToken cancellationToken) => Watch(request, opened: null, cancellationToken);
+
+    /// <summary>Opens a watch stream on which the caller can send further requests, such as progress requests.</summary>
+    /// <param name="request">The watch to create.</param>
+    /// <param name="opened">Receives the request stream after <paramref name="request"/> has been sent.</param>
+    /// <param name="cancellationToken">A token that cancels the watch.</param>
+    public async IAsyncEnumerable<WatchPart> Watch(
+        WatchCreateRequest request, Action<IClientStreamWriter<WatchRequest>>? opened, [EnumeratorCancellation] CancellationToken cancellationToken)
     {
-        await foreach (var part in Stream(OpenWatch, new WatchRequest { CreateRequest = request }, cancellationToken).ConfigureAwait(false))
+        var parts = Stream((endpoint, options) => OpenWatch(endpoint, request, opened, options), cancellationToken);
+        await foreach (var part in parts.ConfigureAwait(false))
         {
             if (part.Refusal is { } reason && _tokens.IsRejection(reason))
             {
@@ -136,7 +145,7 @@ internal sealed class GrpcCalls : ICalls
         var renewals = 0;
         while (true)
         {
-            await using var chunks = Stream(OpenSnapshot, request, cancellationToken).GetAsyncEnumerator(cancellationToken);
+            await using var chunks = Stream((endpoint, options) => OpenSnapshot(endpoint, request, options), cancellationToken).GetAsyncEnumerator(cancellationToken);
             try
             {
                 if (!await chunks.MoveNextAsync().ConfigureAwait(false))
@@ -146,7 +155,7 @@ internal sealed class GrpcCalls : ICalls
             }
             catch (GranaryException exception) when (
                 _time.GetElapsedTime(start) < _timeout
-                && (exception.StatusCode == StatusCode.Unavailable
+                && ((exception.StatusCode == StatusCode.Unavailable && !_failsFast)
                     || (exception.InnerException is RpcException rejected && _tokens.IsRejection(rejected) && ++renewals <= MaxRenewals)))
             {
                 await Task.Delay(RetryInterval, _time, cancellationToken).ConfigureAwait(false);
@@ -162,11 +171,30 @@ internal sealed class GrpcCalls : ICalls
         }
     }
 
+    /// <summary>Makes one attempt of a call that the other methods cannot express, such as one with trailers. After a rejected token, the next call logs in again.</summary>
+    /// <param name="call">Makes the call with a generated client. The options have the token, and their headers may be added to.</param>
+    /// <param name="cancellationToken">A token that cancels the call.</param>
+    /// <exception cref="GranaryException">The server returned an error or did not respond.</exception>
+    public async Task<T> Invoke<T>(Func<CallInvoker, CallOptions, Task<T>> call, CancellationToken cancellationToken)
+    {
+        var endpoint = _endpoints.Next(out _);
+        Metadata? headers = null;
+        try
+        {
+            headers = await _tokens.Headers(endpoint, _timeout, cancellationToken).ConfigureAwait(false);
+            return await call(endpoint.Streams, new CallOptions([.. headers], cancellationToken: cancellationToken)).ConfigureAwait(false);
+        }
+        catch (Exception exception) when (exception is RpcException || Failures.IsTransportFailure(exception))
+        {
+            cancellationToken.ThrowIfCancellationRequested();
+            throw RecordFailure(endpoint, headers, exception);
+        }
+    }
+
     public void Dispose() => _endpoints.Dispose();
 
-    private async IAsyncEnumerable<TResponse> Stream<TRequest, TResponse>(
-        Func<Endpoint, TRequest, CallOptions, Task<(IDisposable Call, IAsyncStreamReader<TResponse> Responses)>> open,
-        TRequest request,
+    private async IAsyncEnumerable<TResponse> Stream<TResponse>(
+        Func<Endpoint, CallOptions, Task<(IDisposable Call, IAsyncStreamReader<TResponse> Responses)>> open,
         [EnumeratorCancellation] CancellationToken cancellationToken)
     {
         var endpoint = _endpoints.Next(out _);
@@ -182,7 +210,7 @@ internal sealed class GrpcCalls : ICalls
                     if (responses is null)
                     {
                         headers = await _tokens.Headers(endpoint, _timeout, cancellationToken).ConfigureAwait(false);
-                        (call, responses) = await open(endpoint, request, new CallOptions([.. headers], cancellationToken: cancellationToken)).ConfigureAwait(false);
+                        (call, responses) = await open(endpoint, new CallOptions([.. headers], cancellationToken: cancellationToken)).ConfigureAwait(false);
                     }
 
                     if (!await responses.MoveNext(cancellationToken).ConfigureAwait(false))
@@ -193,7 +221,7 @@ internal sealed class GrpcCalls : ICalls
                 catch (Exception exception) when (exception is RpcException || Failures.IsTransportFailure(exception))
                 {
                     cancellationToken.ThrowIfCancellationRequested();
-                    throw StreamFailure(endpoint, headers, exception);
+                    throw RecordFailure(endpoint, headers, exception);
                 }
 
                 _endpoints.Responded(endpoint);
@@ -212,13 +240,15 @@ internal sealed class GrpcCalls : ICalls
         return Task.FromResult<(IDisposable, IAsyncStreamReader<SnapshotResponse>)>((call, call.ResponseStream));
     }
 
-    private static async Task<(IDisposable, IAsyncStreamReader<WatchPart>)> OpenWatch(Endpoint endpoint, WatchRequest request, CallOptions options)
+    private static async Task<(IDisposable, IAsyncStreamReader<WatchPart>)> OpenWatch(
+        Endpoint endpoint, WatchCreateRequest request, Action<IClientStreamWriter<WatchRequest>>? opened, CallOptions options)
     {
         options.Headers!.Add(RequiresLeader);
         var call = endpoint.Streams.Watch(options);
         try
         {
-            await call.RequestStream.WriteAsync(request).ConfigureAwait(false);
+            await call.RequestStream.WriteAsync(new WatchRequest { CreateRequest = request }).ConfigureAwait(false);
+            opened?.Invoke(call.RequestStream);
             return (call, call.ResponseStream);
         }
         catch (InvalidOperationException exception) when (exception is not ObjectDisposedException)
@@ -234,7 +264,7 @@ internal sealed class GrpcCalls : ICalls
         }
     }
 
-    private GranaryException StreamFailure(Endpoint endpoint, Metadata? headers, Exception exception)
+    private GranaryException RecordFailure(Endpoint endpoint, Metadata? headers, Exception exception)
     {
         if (exception is not RpcException status)
         {

@@ -4,7 +4,7 @@ using Grpc.Core;
 namespace Granary.Client.Connections;
 
 /// <summary>Caches the auth token. When a server rejects it, one request obtains a new token for all waiting calls.</summary>
-internal sealed class Tokens(string? user, string? password, Endpoints endpoints, TimeProvider time)
+internal sealed class Tokens(string? user, string? password, bool requiresAuthentication, Endpoints endpoints, TimeProvider time)
 {
     public const string PermissionDenied = "etcdserver: permission denied";
 
@@ -129,7 +129,8 @@ internal sealed class Tokens(string? user, string? password, Endpoints endpoints
                 UnaryMethods.Authenticate, new AuthenticateRequest { Name = user, Password = password }, None, timeout, CancellationToken.None).ConfigureAwait(false);
             return new Metadata { { "token", response.Token } };
         }
-        catch (RpcException exception) when (exception is { StatusCode: StatusCode.FailedPrecondition, Status.Detail: "etcdserver: authentication is not enabled" })
+        catch (RpcException exception) when (
+            !requiresAuthentication && exception is { StatusCode: StatusCode.FailedPrecondition, Status.Detail: "etcdserver: authentication is not enabled" })
         {
             // Authentication is not enabled, at least not yet.
             return [];

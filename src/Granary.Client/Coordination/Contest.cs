@@ -53,7 +53,7 @@ internal sealed class Contest(IGranaryClient client, Bytes name, GranaryLease le
                 return;
             }
 
-            await IsGone(last.KeyValues[1].Key, last.Revision, cancellationToken).ConfigureAwait(false);
+            await TryWaitForDeletion(last.KeyValues[1].Key, last.Revision, cancellationToken).ConfigureAwait(false);
         }
     }
 
@@ -64,7 +64,7 @@ internal sealed class Contest(IGranaryClient client, Bytes name, GranaryLease le
         {
             try
             {
-                if (await IsGone(Key, seen, cancellationToken).ConfigureAwait(false))
+                if (await TryWaitForDeletion(Key, seen, cancellationToken).ConfigureAwait(false))
                 {
                     return;
                 }
@@ -85,7 +85,7 @@ internal sealed class Contest(IGranaryClient client, Bytes name, GranaryLease le
     }
 
     /// <summary>Waits for the deletion of a key after a revision; returns false if a compaction hides whether there was one.</summary>
-    private async Task<bool> IsGone(Bytes key, long revision, CancellationToken cancellationToken)
+    private async Task<bool> TryWaitForDeletion(Bytes key, long revision, CancellationToken cancellationToken)
     {
         try
         {

@@ -1,12 +1,11 @@
+using Granary.Client;
 using Granary.Files;
 using Granary.Hosting.Configuration;
 using Granary.Log.Segments;
 using Granary.Replication.Migrations;
-using Granary.Server.Import;
 using Granary.Storage.Bolt;
 using Granary.Storage.Snapshots;
 using Granary.Storage.Stores.Rocks;
-using Grpc.Core;
 
 namespace Granary.Server.Commands;
 
@@ -22,7 +21,7 @@ internal static class CommandErrors
         {
             return await command();
         }
-        catch (Exception exception) when (exception is OperationCanceledException || (exception is RpcException && cancellationToken.IsCancellationRequested))
+        catch (Exception exception) when (exception is OperationCanceledException || (exception is GranaryException && cancellationToken.IsCancellationRequested))
         {
             await Console.Error.WriteLineAsync("granary: interrupted; nothing unfinished was left in place");
             return Interrupted;
@@ -32,7 +31,7 @@ internal static class CommandErrors
             await Console.Error.WriteLineAsync($"granary: the snapshot is damaged: {exception.Message}; nothing was changed. Use another copy of it");
             return Failed;
         }
-        catch (RpcException exception)
+        catch (GranaryException exception)
         {
             await Console.Error.WriteLineAsync($"granary: {ConnectionFailure.Of(exception)}");
             return Failed;

@@ -1,5 +1,4 @@
 using System.CommandLine;
-using Granary.Server.Import;
 
 namespace Granary.Server.Commands;
 

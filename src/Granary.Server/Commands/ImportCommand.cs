@@ -48,13 +48,13 @@ internal static class ImportCommand
         });
         command.SetAction((parsed, cancellationToken) => CommandErrors.Run(async () =>
         {
-            using var etcd = await EtcdEndpoint.Connect(credentials.Read(parsed, parsed.GetValue(from)!), cancellationToken);
+            using var etcd = RemoteServer.Open(credentials.Read(parsed, parsed.GetValue(from)!));
             if (parsed.GetValue(directory) is { } target)
             {
                 return await IntoDirectory(etcd, target, parsed.GetValue(asSnapshot), parsed.GetValue(authDisabled), cancellationToken);
             }
 
-            using var running = await EtcdEndpoint.Connect(targetCredentials.Read(parsed, parsed.GetValue(to)!), cancellationToken);
+            using var running = RemoteServer.Open(targetCredentials.Read(parsed, parsed.GetValue(to)!));
             var import = new LiveImport(etcd, running, parsed.GetValue(delete), TimeProvider.System);
             return await import.Run(follow: !parsed.GetValue(once), cancellationToken);
         }, cancellationToken));
@@ -62,7 +62,7 @@ internal static class ImportCommand
     }
 
     private static async Task<int> IntoDirectory(
-        EtcdEndpoint from, string directory, bool asSnapshot, bool authDisabled, CancellationToken cancellationToken)
+        RemoteServer from, string directory, bool asSnapshot, bool authDisabled, CancellationToken cancellationToken)
     {
         using var made = NewDataDirectory.Begin(directory);
         made.ReportRemains();

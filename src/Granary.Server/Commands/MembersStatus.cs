@@ -1,7 +1,7 @@
 using System.Globalization;
+using Granary.Client;
+using Granary.Client.Connections;
 using Granary.Protos;
-using Granary.Server.Import;
-using Grpc.Core;
 using Spectre.Console;
 
 namespace Granary.Server.Commands;
@@ -13,18 +13,18 @@ internal static class MembersStatus
     private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(2);
 
     /// <summary>Returns the table, or null if the cluster has one member.</summary>
-    public static async Task<Table?> Of(EtcdEndpoint server, Func<string, EndpointOptions> reach, CancellationToken cancellationToken)
+    public static async Task<Table?> Of(RemoteServer server, Func<string, EndpointOptions> optionsFor, CancellationToken cancellationToken)
     {
-        var members = (await server.Cluster.MemberListAsync(new MemberListRequest(), cancellationToken: cancellationToken)).Members;
+        var members = (await server.Calls.Ask(UnaryMethods.MemberList, new MemberListRequest(), cancellationToken)).Members;
         if (members.Count < 2)
         {
             return null;
         }
 
-        var rows = await Task.WhenAll(members.OrderBy(static member => member.Name, StringComparer.Ordinal).Select(member => Ask(member, reach, cancellationToken)));
+        var rows = await Task.WhenAll(members.OrderBy(static member => member.Name, StringComparer.Ordinal).Select(member => Fetch(member, optionsFor, cancellationToken)));
         var newest = rows.Max(static row => (long)(row.Status?.RaftAppliedIndex ?? 0));
         var table = new Table().Border(TableBorder.Rounded).AddColumns("member", "name", "endpoint", "role", "term", "index", "lag", "revision", "health");
-        foreach (var (member, url, status, trouble) in rows)
+        foreach (var (member, url, status, error) in rows)
         {
             table.AddRow(
                 new Text(member.ID.ToString("x", CultureInfo.InvariantCulture)),
@@ -35,14 +35,14 @@ internal static class MembersStatus
                 new Text(status?.RaftAppliedIndex.ToString(CultureInfo.InvariantCulture) ?? ""),
                 new Text(status is null ? "" : (newest - (long)status.RaftAppliedIndex).ToString(CultureInfo.InvariantCulture)),
                 new Text(status?.Header.Revision.ToString("N0", CultureInfo.InvariantCulture) ?? ""),
-                new Markup(trouble is null ? "[green]healthy[/]" : $"[red]{Markup.Escape(trouble)}[/]"));
+                new Markup(error is null ? "[green]healthy[/]" : $"[red]{Markup.Escape(error)}[/]"));
         }
 
         return table;
     }
 
-    private static async Task<(Protos.Member Member, string Url, StatusResponse? Status, string? Trouble)> Ask(
-        Protos.Member member, Func<string, EndpointOptions> reach, CancellationToken cancellationToken)
+    private static async Task<(Protos.Member Member, string Url, StatusResponse? Status, string? Error)> Fetch(
+        Protos.Member member, Func<string, EndpointOptions> optionsFor, CancellationToken cancellationToken)
     {
         if (member.ClientURLs is not [var url, ..])
         {
@@ -53,11 +53,11 @@ internal static class MembersStatus
         timeout.CancelAfter(Timeout);
         try
         {
-            using var one = await EtcdEndpoint.Connect(reach(url), timeout.Token);
-            var status = await one.Maintenance.StatusAsync(new StatusRequest(), cancellationToken: timeout.Token);
-            return (member, url, status, status.Errors.Count == 0 ? null : string.Join(", ", status.Errors.Select(static error => error.Trim())));
+            using var one = RemoteServer.Open(optionsFor(url));
+            var status = await one.Calls.Ask(UnaryMethods.Status, new StatusRequest(), timeout.Token);
+            return (member, url, status, status.Errors.Count == 0 ? null : string.Join(", ", status.Errors.Select(static text => text.Trim())));
         }
-        catch (RpcException)
+        catch (Exception exception) when (exception is GranaryException or OperationCanceledException)
         {
             return (member, url, null, "does not respond");
         }

@@ -1,10 +1,11 @@
 using System.CommandLine;
 using Google.Protobuf;
 using Granary.Api;
+using Granary.Client;
+using Granary.Client.Connections;
 using Granary.Hosting.Configuration;
 using Granary.Mvcc.Errors;
 using Granary.Protos;
-using Granary.Server.Import;
 using Grpc.Core;
 using Grpc.Health.V1;
 using Spectre.Console;
@@ -83,7 +84,7 @@ internal static class StatusCommand
         timeout.CancelAfter(Timeout);
         try
         {
-            using var server = await EtcdEndpoint.Connect(options, timeout.Token);
+            using var server = RemoteServer.Open(options);
             if (await Fetch(server, timeout.Token) is not { } report)
             {
                 return await ReportAnonymously(server, asJson, timeout.Token);
@@ -110,12 +111,12 @@ internal static class StatusCommand
 
             return report.IsHealthy ? 0 : 1;
         }
-        catch (RpcException exception) when (!cancellationToken.IsCancellationRequested)
+        catch (Exception exception) when (exception is GranaryException or OperationCanceledException && !cancellationToken.IsCancellationRequested)
         {
             // An endpoint that fails does not hide the others.
-            var error = timeout.IsCancellationRequested ? $"does not respond within {Timeout.TotalSeconds} seconds"
-                : exception.StatusCode is StatusCode.Unavailable or StatusCode.Cancelled ? $"does not respond: {ConnectionFailure.Of(exception)}"
-                : $"failed: {ConnectionFailure.Of(exception)}";
+            var error = timeout.IsCancellationRequested || exception is not GranaryException failure ? $"does not respond within {Timeout.TotalSeconds} seconds"
+                : failure.StatusCode is StatusCode.Unavailable or StatusCode.Cancelled ? $"does not respond: {ConnectionFailure.Of(failure)}"
+                : $"failed: {ConnectionFailure.Of(failure)}";
             await Console.Error.WriteLineAsync($"granary: {options.Endpoint} {error}");
             if (asJson)
             {
@@ -133,25 +134,33 @@ internal static class StatusCommand
     private static bool IsTls(string endpoint) => endpoint.StartsWith("https://", StringComparison.OrdinalIgnoreCase);
 
     /// <summary>Returns the server's status, or null if the server requires a user and none was given.</summary>
-    private static async Task<StatusReport?> Fetch(EtcdEndpoint server, CancellationToken cancellationToken)
+    private static async Task<StatusReport?> Fetch(RemoteServer server, CancellationToken cancellationToken)
     {
         try
         {
-            using var call = server.Maintenance.StatusAsync(new StatusRequest(), [new(ProductVersion.MetadataKey, ProductVersion.Granary)], cancellationToken: cancellationToken);
-            var status = await call.ResponseAsync;
+            var (status, version) = await server.Calls.Invoke(StatusWithVersion, cancellationToken);
             await ProbeRead(server, status, cancellationToken);
-            return new StatusReport(server.Address, status, call.GetTrailers().GetValue(ProductVersion.MetadataKey));
+            return new StatusReport(server.Address, status, version);
         }
-        catch (RpcException exception) when (exception.Status.Detail == EtcdError.UserEmpty.Text)
+        catch (GranaryException exception) when (exception.Message == EtcdError.UserEmpty.Text)
         {
             return null;
         }
     }
 
-    // Without a user, only the gRPC health check is available.
-    private static async Task<int> ReportAnonymously(EtcdEndpoint server, bool asJson, CancellationToken cancellationToken)
+    // Granary returns its own version in a trailer if the request has the same header.
+    private static async Task<(StatusResponse Status, string? Version)> StatusWithVersion(CallInvoker invoker, CallOptions options)
     {
-        var health = await server.Health.CheckAsync(new HealthCheckRequest(), cancellationToken: cancellationToken);
+        options.Headers!.Add(ProductVersion.MetadataKey, ProductVersion.Granary);
+        using var call = new Maintenance.MaintenanceClient(invoker).StatusAsync(new StatusRequest(), options);
+        return (await call.ResponseAsync, call.GetTrailers().GetValue(ProductVersion.MetadataKey));
+    }
+
+    // Without a user, only the gRPC health check is available.
+    private static async Task<int> ReportAnonymously(RemoteServer server, bool asJson, CancellationToken cancellationToken)
+    {
+        var health = await server.Calls.Invoke(
+            static async (invoker, options) => await new Health.HealthClient(invoker).CheckAsync(new HealthCheckRequest(), options), cancellationToken);
         var isServing = health.Status == HealthCheckResponse.Types.ServingStatus.Serving;
         Console.WriteLine(asJson
             ? StatusReport.BriefJson(server.Address, isServing ? null : "is not serving")
@@ -160,19 +169,19 @@ internal static class StatusCommand
     }
 
     /// <summary>Performs a linearizable read, and adds a failure to the errors of the status.</summary>
-    private static async Task ProbeRead(EtcdEndpoint server, StatusResponse status, CancellationToken cancellationToken)
+    private static async Task ProbeRead(RemoteServer server, StatusResponse status, CancellationToken cancellationToken)
     {
         try
         {
-            await server.Kv.RangeAsync(new RangeRequest { Key = ByteString.CopyFromUtf8("health"), KeysOnly = true }, cancellationToken: cancellationToken);
+            await server.Calls.Ask(UnaryMethods.Range, new RangeRequest { Key = ByteString.CopyFromUtf8("health"), KeysOnly = true }, cancellationToken);
         }
-        catch (RpcException exception) when (exception.StatusCode == StatusCode.PermissionDenied)
+        catch (GranaryException exception) when (exception.StatusCode == StatusCode.PermissionDenied)
         {
             // The server checked the permission, so it serves reads.
         }
-        catch (RpcException exception) when (exception.StatusCode != StatusCode.Cancelled)
+        catch (GranaryException exception) when (exception.StatusCode != StatusCode.Cancelled)
         {
-            status.Errors.Add($"reads fail: {exception.Status.Detail}");
+            status.Errors.Add($"reads fail: {exception.Message}");
         }
     }
 }

@@ -1,5 +1,7 @@
 using Google.Protobuf;
+using Granary.Client;
 using Granary.Protos;
+using Granary.Server.Commands;
 using Granary.Storage.Snapshots;
 using Grpc.Core;
 
@@ -10,14 +12,14 @@ namespace Granary.Server.Import;
 /// revision.
 /// </summary>
 /// <param name="source">The server.</param>
-/// <param name="spool">Takes the changes.</param>
-/// <param name="first">The revision to begin with.</param>
-/// <param name="last">The revision to end with.</param>
-/// <param name="retries">Tries again.</param>
-internal sealed class ChangeFetch(EtcdEndpoint source, ChangeSpool spool, long first, long last, Retries retries)
+/// <param name="spool">Receives the changes.</param>
+/// <param name="first">The first revision to fetch.</param>
+/// <param name="last">The last revision to fetch.</param>
+/// <param name="retries">Resumes the watch after a lost connection.</param>
+internal sealed class ChangeFetch(RemoteServer source, ChangeSpool spool, long first, long last, OutageRetries retries)
 {
     private static readonly ByteString All = ByteString.CopyFrom(0);
-    private static readonly TimeSpan AskInterval = TimeSpan.FromMilliseconds(100);
+    private static readonly TimeSpan ProgressInterval = TimeSpan.FromMilliseconds(100);
 
     private readonly Lock _gate = new();
     private readonly List<(long Revision, TaskCompletionSource Reached)> _waiting = [];
@@ -28,7 +30,7 @@ internal sealed class ChangeFetch(EtcdEndpoint source, ChangeSpool spool, long f
     private int _sub;
     private bool _isPartial;
 
-    // All changes up to it have come.
+    // All changes up to this revision have been received.
     private long _reached = first - 1;
 
     /// <summary>Fetches until it has the last revision, or is canceled.</summary>
@@ -41,13 +43,13 @@ internal sealed class ChangeFetch(EtcdEndpoint source, ChangeSpool spool, long f
         {
             await retries.Run<int>(() => Watch(progress, cancellationToken), cancellationToken);
         }
-        catch (Exception exception) when (exception is OperationCanceledException or RpcException && cancellationToken.IsCancellationRequested)
+        catch (Exception exception) when (exception is OperationCanceledException or GranaryException && cancellationToken.IsCancellationRequested)
         {
             // Cancellation means that enough has been fetched.
         }
     }
 
-    /// <summary>Waits until all changes up to a revision have come.</summary>
+    /// <summary>Waits until all changes up to a revision have been received.</summary>
     public async Task WaitFor(long revision, CancellationToken cancellationToken)
     {
         var reached = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
@@ -76,23 +78,21 @@ internal sealed class ChangeFetch(EtcdEndpoint source, ChangeSpool spool, long f
 
     private async Task<int> Watch(Action<long> progress, CancellationToken cancellationToken)
     {
-        using var ends = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
-        using var call = source.Watch.Watch(cancellationToken: ends.Token);
+        using var stop = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
         var start = _isPartial ? _revision : _revision + 1;
         var skip = _isPartial ? _sub + 1 : 0;
-        await call.RequestStream.WriteAsync(
-            new WatchRequest { CreateRequest = new WatchCreateRequest { Key = All, RangeEnd = All, StartRevision = start, Fragment = true } }, ends.Token);
-        var asking = AskForProgress(call.RequestStream, ends.Token);
+        var request = new WatchCreateRequest { Key = All, RangeEnd = All, StartRevision = start, Fragment = true };
+        var requesting = Task.CompletedTask;
         try
         {
-            await foreach (var response in call.ResponseStream.ReadAllAsync(ends.Token))
+            await foreach (var response in source.Calls.Watch(request, requests => requesting = RequestProgress(requests, stop.Token), stop.Token))
             {
-                if (response.Canceled)
+                if (response.Refusal is { } reason)
                 {
-                    throw response.CompactRevision > 0 ? new SourceCompactedException() : new RpcException(new Status(StatusCode.Aborted, response.CancelReason));
+                    throw response.CompactRevision > 0 ? new SourceCompactedException() : new GranaryException(reason, StatusCode.Aborted, mayHaveHappened: false);
                 }
 
-                retries.Reached();
+                retries.Responded();
                 Take(response, ref skip, progress);
                 if (_reached >= last)
                 {
@@ -102,17 +102,17 @@ internal sealed class ChangeFetch(EtcdEndpoint source, ChangeSpool spool, long f
         }
         finally
         {
-            await ends.CancelAsync();
-            await asking;
+            await stop.CancelAsync();
+            await requesting;
         }
 
-        throw new RpcException(new Status(StatusCode.Unavailable, "the watch ended"));
+        throw new GranaryException("the watch ended", StatusCode.Unavailable, mayHaveHappened: false);
     }
 
-    private void Take(WatchResponse response, ref int skip, Action<long> progress)
+    private void Take(WatchPart response, ref int skip, Action<long> progress)
     {
         var before = _revision;
-        var isBehind = false;
+        var isPastLast = false;
         foreach (var change in response.Events)
         {
             if (skip > 0)
@@ -121,22 +121,22 @@ internal sealed class ChangeFetch(EtcdEndpoint source, ChangeSpool spool, long f
                 continue;
             }
 
-            if (change.Kv.ModRevision > last)
+            if (change.Revision > last)
             {
                 // Nothing that is to be fetched can follow.
                 _revision = last;
-                isBehind = true;
+                isPastLast = true;
                 break;
             }
 
-            _sub = change.Kv.ModRevision == _revision ? _sub + 1 : 0;
-            _revision = change.Kv.ModRevision;
-            spool.Add(change, _sub);
+            _sub = change.Revision == _revision ? _sub + 1 : 0;
+            _revision = change.Revision;
+            spool.Add(change.ToMessage(), _sub);
         }
 
-        if (response.Events.Count > 0)
+        if (response.Events.Length > 0)
         {
-            _isPartial = response.Fragment && !isBehind;
+            _isPartial = response.IsFragment && !isPastLast;
         }
 
         progress(_revision - before);
@@ -144,23 +144,23 @@ internal sealed class ChangeFetch(EtcdEndpoint source, ChangeSpool spool, long f
         {
             foreach (var change in response.Events)
             {
-                if (change.Kv.Lease != 0)
+                if (change.KeyValue.LeaseId != 0)
                 {
-                    _leases.Add(change.Kv.Lease);
+                    _leases.Add(change.KeyValue.LeaseId);
                 }
             }
 
             // A response without events is a progress notification. etcd before 3.5.8 sends it too early, so it is trusted only for the first revision.
-            var reached = response.Events.Count > 0 ? _revision - (_isPartial ? 1 : 0) : response.Created ? 0 : Math.Min(first, response.Header.Revision);
+            var reached = response.Events.Length > 0 ? _revision - (_isPartial ? 1 : 0) : response.IsCreation ? 0 : Math.Min(first, response.StoreRevision);
             _reached = Math.Max(_reached, reached);
             _waiting.RemoveAll(one => one.Revision <= _reached && one.Reached.TrySetResult());
         }
     }
 
     // The first revision may have no event left, in which case only a progress notification shows that it was reached.
-    private async Task AskForProgress(IClientStreamWriter<WatchRequest> requests, CancellationToken cancellationToken)
+    private async Task RequestProgress(IClientStreamWriter<WatchRequest> requests, CancellationToken cancellationToken)
     {
-        using var timer = new PeriodicTimer(AskInterval);
+        using var timer = new PeriodicTimer(ProgressInterval);
         try
         {
             while (await timer.WaitForNextTickAsync(cancellationToken))

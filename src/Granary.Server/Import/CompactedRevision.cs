@@ -1,6 +1,8 @@
 using Google.Protobuf;
-using Granary.Mvcc.Errors;
+using Granary.Client;
+using Granary.Client.Connections;
 using Granary.Protos;
+using Granary.Server.Commands;
 using Grpc.Core;
 
 namespace Granary.Server.Import;
@@ -13,31 +15,24 @@ internal static class CompactedRevision
     private static readonly ByteString AnyKey = ByteString.CopyFrom(0);
 
     /// <summary>The revision; -1 when the server was never compacted.</summary>
-    public static async Task<long> Find(EtcdEndpoint server, CancellationToken cancellationToken)
+    public static async Task<long> Find(RemoteServer server, CancellationToken cancellationToken)
     {
         try
         {
-            await server.Kv.RangeAsync(new RangeRequest { Key = AnyKey, Revision = 1 }, cancellationToken: cancellationToken);
+            await server.Calls.Ask(UnaryMethods.Range, new RangeRequest { Key = AnyKey, Revision = 1 }, cancellationToken);
             return -1;
         }
-        catch (RpcException exception) when (IsReasonOf(exception))
+        catch (CompactedException)
         {
-            using var call = server.Watch.Watch(cancellationToken: cancellationToken);
-            await call.RequestStream.WriteAsync(
-                new WatchRequest { CreateRequest = new WatchCreateRequest { Key = AnyKey, StartRevision = 1 } }, cancellationToken);
-            while (await call.ResponseStream.MoveNext(cancellationToken))
+            await foreach (var response in server.Calls.Watch(new WatchCreateRequest { Key = AnyKey, StartRevision = 1 }, cancellationToken))
             {
-                if (call.ResponseStream.Current.CompactRevision > 0)
+                if (response.Refusal is { } reason)
                 {
-                    return call.ResponseStream.Current.CompactRevision;
+                    return response.CompactRevision > 0 ? response.CompactRevision : throw Failures.OfWatch(reason);
                 }
             }
 
-            throw new RpcException(new Status(StatusCode.Unavailable, "the watch ended"));
+            throw new GranaryException("the watch ended", StatusCode.Unavailable, mayHaveHappened: false);
         }
     }
-
-    /// <summary>Whether a call was refused because its revision is compacted.</summary>
-    public static bool IsReasonOf(RpcException exception) =>
-        exception.StatusCode == EtcdError.Compacted.Code && exception.Status.Detail == EtcdError.Compacted.Text;
 }

@@ -1,9 +1,10 @@
+using Granary.Client;
+using Granary.Client.Connections;
 using Granary.Hosting.Data;
 using Granary.Protos;
 using Granary.Server.Commands;
 using Granary.Storage.Snapshots;
 using Granary.Storage.Stores.Rocks;
-using Grpc.Core;
 
 namespace Granary.Server.Import;
 
@@ -12,14 +13,14 @@ namespace Granary.Server.Import;
 /// blocks its writers while it sends a long history that way, so a snapshot is then tried first. If there are users, a snapshot is required,
 /// because nothing else contains their password hashes.
 /// </summary>
-internal sealed class DirectoryImport(EtcdEndpoint from, NewDataDirectory made, bool asSnapshot, bool authDisabled, TimeProvider time)
+internal sealed class DirectoryImport(RemoteServer from, NewDataDirectory made, bool asSnapshot, bool authDisabled, TimeProvider time)
 {
     private const int Attempts = 5;
 
     // About as many revisions as etcd sends in a few seconds.
     private const long LongHistory = 50_000;
 
-    /// <exception cref="RpcException">The server refuses, or cannot be reached.</exception>
+    /// <exception cref="GranaryException">The server returned an error, or cannot be reached.</exception>
     /// <exception cref="SnapshotRefusedException">What it holds may not be restored as it is.</exception>
     public async Task<RestoredCounts> Run(IWorkProgress progress, CancellationToken cancellationToken)
     {
@@ -57,11 +58,11 @@ internal sealed class DirectoryImport(EtcdEndpoint from, NewDataDirectory made, 
     private async Task<bool> HasLongHistory(CancellationToken cancellationToken)
     {
         var compacted = await CompactedRevision.Find(from, cancellationToken);
-        var (revision, _) = await KeyPages.Look(from, cancellationToken);
+        var (revision, _) = await KeyPages.Count(from, cancellationToken);
         return revision - compacted > LongHistory;
     }
 
     private async Task<bool> HasUsersOrRoles(CancellationToken cancellationToken) =>
-        (await from.Auth.UserListAsync(new AuthUserListRequest(), cancellationToken: cancellationToken)).Users.Count > 0
-        || (await from.Auth.RoleListAsync(new AuthRoleListRequest(), cancellationToken: cancellationToken)).Roles.Count > 0;
+        (await from.Calls.Ask(UnaryMethods.UserList, new AuthUserListRequest(), cancellationToken)).Users.Count > 0
+        || (await from.Calls.Ask(UnaryMethods.RoleList, new AuthRoleListRequest(), cancellationToken)).Roles.Count > 0;
 }

@@ -1,3 +1,4 @@
+using Granary.Server.Commands;
 using Granary.Storage.Snapshots;
 
 namespace Granary.Server.Import;
@@ -16,11 +17,11 @@ internal sealed class HistoryFetch
     private readonly TaskCompletionSource _hasPast = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
     /// <param name="source">The server.</param>
-    /// <param name="load">Takes the changes.</param>
-    /// <param name="first">The revision to begin with.</param>
-    /// <param name="current">The revision the server is at.</param>
-    /// <param name="retries">Tries again.</param>
-    public HistoryFetch(EtcdEndpoint source, CopyLoad load, long first, long current, Retries retries)
+    /// <param name="load">Receives the changes.</param>
+    /// <param name="first">The first revision to fetch.</param>
+    /// <param name="current">The server's current revision.</param>
+    /// <param name="retries">Resumes a watch after a lost connection.</param>
+    public HistoryFetch(RemoteServer source, CopyLoad load, long first, long current, OutageRetries retries)
     {
         var each = Math.Max(MinRevisionsOfPart, ((current - first) / MaxParts) + 1);
         while (first < current)
@@ -65,7 +66,7 @@ internal sealed class HistoryFetch
         }
     }
 
-    /// <summary>Waits until all changes up to a revision have come.</summary>
+    /// <summary>Waits until all changes up to a revision have been received.</summary>
     public async Task WaitFor(long revision, CancellationToken cancellationToken)
     {
         if (_past.Count > 0)

@@ -1,12 +1,14 @@
 using System.Runtime.CompilerServices;
 using Google.Protobuf;
+using Granary.Client.Connections;
 using Granary.Mvcc.Keys;
 using Granary.Protos;
+using Granary.Server.Commands;
 
 namespace Granary.Server.Import;
 
 /// <summary>Reads all key-values of a server in key order, in pages of a few MiB regardless of the size of the values.</summary>
-internal sealed class KeyPages(EtcdEndpoint server)
+internal sealed class KeyPages(RemoteServer server)
 {
     private const int PageBytes = 2 << 20;
     private const int FirstPageKeyValues = 64;
@@ -30,16 +32,16 @@ internal sealed class KeyPages(EtcdEndpoint server)
 
     public bool IsAtEnd { get; private set; }
 
-    /// <summary>The revision the server is at, and how many keys it has.</summary>
-    public static async Task<(long Revision, long Count)> Look(EtcdEndpoint server, CancellationToken cancellationToken)
+    /// <summary>Returns the server's current revision and its number of keys.</summary>
+    public static async Task<(long Revision, long Count)> Count(RemoteServer server, CancellationToken cancellationToken)
     {
-        var response = await server.Kv.RangeAsync(
-            new RangeRequest { Key = All, RangeEnd = All, CountOnly = true }, cancellationToken: cancellationToken);
+        var response = await server.Calls.Ask(
+            UnaryMethods.Range, new RangeRequest { Key = All, RangeEnd = All, CountOnly = true }, cancellationToken);
         return (response.Header.Revision, response.Count);
     }
 
     /// <summary>All key-values at a revision.</summary>
-    public static async IAsyncEnumerable<KeyValue> Read(EtcdEndpoint server, long revision, [EnumeratorCancellation] CancellationToken cancellationToken)
+    public static async IAsyncEnumerable<KeyValue> Read(RemoteServer server, long revision, [EnumeratorCancellation] CancellationToken cancellationToken)
     {
         for (var pages = new KeyPages(server); !pages.IsAtEnd;)
         {
@@ -55,8 +57,8 @@ internal sealed class KeyPages(EtcdEndpoint server)
     {
         var limit = _limit;
         _limit = Math.Max(MinKeyValues, limit / 4);
-        var page = await server.Kv.RangeAsync(
-            new RangeRequest { Key = First, RangeEnd = All, Limit = limit, Revision = revision }, cancellationToken: cancellationToken);
+        var page = await server.Calls.Ask(
+            UnaryMethods.Range, new RangeRequest { Key = First, RangeEnd = All, Limit = limit, Revision = revision }, cancellationToken);
         IsAtEnd = !page.More;
         if (page.Kvs.Count > 0)
         {

@@ -1,20 +1,22 @@
 using System.Collections.Concurrent;
+using Granary.Client.Connections;
 using Granary.Protos;
+using Granary.Server.Commands;
 
 namespace Granary.Server.Import;
 
-/// <summary>Asks a server for the times to live that its leases were granted.</summary>
-internal sealed class LeaseTimes(EtcdEndpoint source, Retries retries)
+/// <summary>Fetches the granted TTLs of a server's leases.</summary>
+internal sealed class LeaseTimes(RemoteServer source, OutageRetries retries)
 {
     private const int Parallel = 32;
 
     private readonly ConcurrentDictionary<long, long> _found = [];
 
-    /// <summary>Seconds by id, of those that were there.</summary>
+    /// <summary>The TTL in seconds of each lease that was found, by ID.</summary>
     public Dictionary<long, long> Found => new(_found);
 
-    /// <summary>Asks for all of these that are not known yet; false when one of them was not there any more.</summary>
-    public async Task<bool> Ask(IEnumerable<long> leases, CancellationToken cancellationToken)
+    /// <summary>Fetches the TTLs that are not known yet; false if one of the leases no longer exists.</summary>
+    public async Task<bool> Fetch(IEnumerable<long> leases, CancellationToken cancellationToken)
     {
         var isGone = 0;
         await System.Threading.Tasks.Parallel.ForEachAsync(
@@ -23,7 +25,7 @@ internal sealed class LeaseTimes(EtcdEndpoint source, Retries retries)
             async (id, stop) =>
             {
                 var lease = await retries.Run(
-                    async () => await source.Lease.LeaseTimeToLiveAsync(new LeaseTimeToLiveRequest { ID = id }, cancellationToken: stop), stop);
+                    () => source.Calls.Ask(UnaryMethods.LeaseTimeToLive, new LeaseTimeToLiveRequest { ID = id }, stop), stop);
                 if (lease.GrantedTTL == 0)
                 {
                     Interlocked.Exchange(ref isGone, 1);

@@ -1,8 +1,8 @@
+using Granary.Client;
 using Granary.Files;
 using Granary.Protos;
 using Granary.Server.Commands;
 using Granary.Storage.Snapshots;
-using Grpc.Core;
 
 namespace Granary.Server.Import;
 
@@ -10,7 +10,7 @@ namespace Granary.Server.Import;
 /// Downloads a snapshot with its trailing hash from a running server, as etcdctl does. The server releases the snapshot's state when the connection is lost, so
 /// a download cannot resume and starts from scratch.
 /// </summary>
-internal sealed class SnapshotDownload(EtcdEndpoint from, string file, TimeProvider time)
+internal sealed class SnapshotDownload(RemoteServer from, string file, TimeProvider time)
 {
     private const int Attempts = 5;
 
@@ -19,8 +19,8 @@ internal sealed class SnapshotDownload(EtcdEndpoint from, string file, TimeProvi
     private long _fetched;
 
     /// <summary>Downloads the snapshot, with retries.</summary>
-    /// <exception cref="RpcException">The server refuses, or cannot be reached.</exception>
-    /// <exception cref="SnapshotRefusedException">What it sent is no whole snapshot.</exception>
+    /// <exception cref="GranaryException">The server returned an error, or cannot be reached.</exception>
+    /// <exception cref="SnapshotRefusedException">The snapshot is incomplete.</exception>
     public async Task Run(IWorkProgress progress, CancellationToken cancellationToken)
     {
         for (var attempt = 1; ; attempt++)
@@ -30,17 +30,17 @@ internal sealed class SnapshotDownload(EtcdEndpoint from, string file, TimeProvi
                 await Fetch(progress, cancellationToken);
                 return;
             }
-            catch (RpcException exception) when (attempt < Attempts && IsBreak(exception, cancellationToken))
+            catch (GranaryException exception) when (attempt < Attempts && IsInterruption(exception, cancellationToken))
             {
-                Tell(exception, "so it starts again");
+                Report(exception, "so it starts again");
                 await Task.Delay(RetryInterval, time, cancellationToken);
             }
         }
     }
 
     /// <summary>Tries the download once; false if the connection is lost, so that the caller can use another method.</summary>
-    /// <exception cref="RpcException">The server refuses, or cannot be reached.</exception>
-    /// <exception cref="SnapshotRefusedException">What it sent is no whole snapshot.</exception>
+    /// <exception cref="GranaryException">The server returned an error, or cannot be reached.</exception>
+    /// <exception cref="SnapshotRefusedException">The snapshot is incomplete.</exception>
     public async Task<bool> TryOnce(IWorkProgress progress, CancellationToken cancellationToken)
     {
         try
@@ -48,31 +48,30 @@ internal sealed class SnapshotDownload(EtcdEndpoint from, string file, TimeProvi
             await Fetch(progress, cancellationToken);
             return true;
         }
-        catch (RpcException exception) when (IsBreak(exception, cancellationToken))
+        catch (GranaryException exception) when (IsInterruption(exception, cancellationToken))
         {
-            Tell(exception, "so keys and changes are fetched instead");
+            Report(exception, "so keys and changes are fetched instead");
             return false;
         }
     }
 
-    private bool IsBreak(RpcException exception, CancellationToken cancellationToken) =>
-        _fetched > 0 && EtcdEndpoint.IsPassing(exception) && !cancellationToken.IsCancellationRequested;
+    private bool IsInterruption(GranaryException exception, CancellationToken cancellationToken) =>
+        _fetched > 0 && ConnectionFailure.IsTransient(exception) && !cancellationToken.IsCancellationRequested;
 
-    private void Tell(RpcException exception, string what) => Console.Error.WriteLine(
-        $"granary: lost the connection to {from.Address} after {ByteSize.Text(_fetched)}: {exception.Status.Detail}; a snapshot download cannot resume, {what}");
+    private void Report(GranaryException exception, string what) => Console.Error.WriteLine(
+        $"granary: lost the connection to {from.Address} after {ByteSize.Text(_fetched)}: {exception.Message}; a snapshot download cannot resume, {what}");
 
     private async Task Fetch(IWorkProgress progress, CancellationToken cancellationToken)
     {
         await using var target = PrivateFiles.Open(file, new FileStreamOptions { Mode = FileMode.Create, Access = FileAccess.Write, BufferSize = 1 << 20 });
-        using var call = from.Maintenance.Snapshot(new SnapshotRequest(), cancellationToken: cancellationToken);
         Action<long>? fetched = null;
         var left = 0L;
-        await foreach (var part in call.ResponseStream.ReadAllAsync(cancellationToken))
+        await foreach (var chunk in from.Calls.Snapshot(new SnapshotRequest(), cancellationToken))
         {
-            left = (long)part.RemainingBytes;
-            fetched ??= progress.Begin($"fetching from {from.Address}", left + part.Blob.Length);
-            await target.WriteAsync(part.Blob.Memory, cancellationToken);
-            fetched(part.Blob.Length);
+            left = (long)chunk.RemainingBytes;
+            fetched ??= progress.Begin($"fetching from {from.Address}", left + chunk.Blob.Length);
+            await target.WriteAsync(chunk.Blob.Memory, cancellationToken);
+            fetched(chunk.Blob.Length);
             _fetched = target.Position;
         }
 

@@ -1,8 +1,11 @@
 using Google.Protobuf;
+using Granary.Client;
+using Granary.Client.Connections;
 using Granary.Protos;
 using Granary.Server.Commands;
 using Granary.Storage.Snapshots;
 using Grpc.Core;
+using KeyValue = Granary.Protos.KeyValue;
 
 namespace Granary.Server.Import;
 
@@ -12,12 +15,12 @@ namespace Granary.Server.Import;
 /// </summary>
 internal sealed class StateCopy
 {
-    private readonly EtcdEndpoint _source;
+    private readonly RemoteServer _source;
     private readonly CopyLoad _load;
-    private readonly Retries _retries;
+    private readonly OutageRetries _retries;
     private readonly IWorkProgress _progress;
 
-    private StateCopy(EtcdEndpoint source, CopyLoad load, Retries retries, IWorkProgress progress)
+    private StateCopy(RemoteServer source, CopyLoad load, OutageRetries retries, IWorkProgress progress)
     {
         _source = source;
         _load = load;
@@ -25,16 +28,16 @@ internal sealed class StateCopy
         _progress = progress;
     }
 
-    /// <summary>Copies everything there is by now.</summary>
-    /// <exception cref="RpcException">The server refuses, or cannot be reached for too long.</exception>
+    /// <summary>Copies the server's state up to its current revision.</summary>
+    /// <exception cref="GranaryException">The server returned an error, or cannot be reached for too long.</exception>
     /// <exception cref="SourceCompactedException">The server has compacted what was still to be fetched.</exception>
     public static async Task<RestoredCounts> Run(
-        EtcdEndpoint source, CopyLoad load, IWorkProgress progress, TimeProvider time, CancellationToken cancellationToken)
+        RemoteServer source, CopyLoad load, IWorkProgress progress, TimeProvider time, CancellationToken cancellationToken)
     {
-        var copy = new StateCopy(source, load, new Retries(source.Address, time), progress);
+        var copy = new StateCopy(source, load, new OutageRetries(source.Address, time), progress);
         using var ends = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
         var compacted = await copy.Try(() => CompactedRevision.Find(source, ends.Token), ends.Token);
-        var (revision, count) = await copy.Try(() => KeyPages.Look(source, ends.Token), ends.Token);
+        var (revision, count) = await copy.Try(() => KeyPages.Count(source, ends.Token), ends.Token);
         var history = new HistoryFetch(source, load, Math.Max(1, compacted), revision, copy._retries);
         var following = history.Run(progress.Begin("fetching changes", revision - compacted), ends.Token);
         var copying = copy.Run(history, compacted, count, ends.Token);
@@ -56,7 +59,7 @@ internal sealed class StateCopy
     {
         await FetchKeyValues(compacted, _progress.Begin("fetching keys", count), cancellationToken);
         var (revision, leases) = await FetchLeases(history, cancellationToken);
-        var alarms = await Try(async () => (await _source.Maintenance.AlarmAsync(new AlarmRequest(), cancellationToken: cancellationToken)).Alarms, cancellationToken);
+        var alarms = await Try(async () => (await _source.Calls.Ask(UnaryMethods.Alarm, new AlarmRequest(), cancellationToken)).Alarms, cancellationToken);
         var authRevision = await Try(() => FindAuthRevision(cancellationToken), cancellationToken);
         return stop => _load.Complete(revision, leases, alarms, authRevision, bytes => _progress.Begin("loading changes", bytes), stop);
     }
@@ -78,9 +81,9 @@ internal sealed class StateCopy
             {
                 page = await Try(() => pages.Next(compacted, cancellationToken), cancellationToken);
             }
-            catch (RpcException exception) when (CompactedRevision.IsReasonOf(exception))
+            catch (CompactedException)
             {
-                // The rest as of a later revision: what came between is among the changes.
+                // Read the remaining keys at a later revision. The watch has delivered the changes in between.
                 compacted = await Try(() => CompactedRevision.Find(_source, cancellationToken), cancellationToken);
                 _load.BeginKeyValues(pages.First, compacted);
                 continue;
@@ -102,16 +105,16 @@ internal sealed class StateCopy
     private async Task<(long Revision, Dictionary<long, long> Leases)> FetchLeases(HistoryFetch history, CancellationToken cancellationToken)
     {
         history.TakeLeases();
-        var listed = await Try(async () => (await _source.Lease.LeaseLeasesAsync(new LeaseLeasesRequest(), cancellationToken: cancellationToken)).Leases, cancellationToken);
+        var listed = await Try(async () => (await _source.Calls.Ask(UnaryMethods.LeaseLeases, new LeaseLeasesRequest(), cancellationToken)).Leases, cancellationToken);
         var leases = new LeaseTimes(_source, _retries);
-        await leases.Ask(listed.Select(static lease => lease.ID), cancellationToken);
+        await leases.Fetch(listed.Select(static lease => lease.ID), cancellationToken);
         while (true)
         {
-            var (revision, _) = await Try(() => KeyPages.Look(_source, cancellationToken), cancellationToken);
+            var (revision, _) = await Try(() => KeyPages.Count(_source, cancellationToken), cancellationToken);
             await history.WaitFor(revision, cancellationToken);
 
             // A lease that a change referred to may have disappeared after this revision. If so, retry at a later one.
-            if (await leases.Ask(history.TakeLeases(), cancellationToken))
+            if (await leases.Fetch(history.TakeLeases(), cancellationToken))
             {
                 return (revision, leases.Found);
             }
@@ -122,9 +125,9 @@ internal sealed class StateCopy
     {
         try
         {
-            return (await _source.Auth.AuthStatusAsync(new AuthStatusRequest(), cancellationToken: cancellationToken)).AuthRevision;
+            return (await _source.Calls.Ask(UnaryMethods.AuthStatus, new AuthStatusRequest(), cancellationToken)).AuthRevision;
         }
-        catch (RpcException exception) when (exception.StatusCode == StatusCode.Unimplemented)
+        catch (GranaryException exception) when (exception.StatusCode == StatusCode.Unimplemented)
         {
             return 1;
         }

@@ -1,0 +1,52 @@
+using System.Net.Sockets;
+using System.Security.Authentication;
+using Granary.Client;
+using Granary.Client.Connections;
+using Granary.Hosting.Configuration;
+using Grpc.Core;
+
+namespace Granary.Server.Commands;
+
+/// <summary>Explains why a call to a server failed, and what to do about it.</summary>
+internal static class ConnectionFailure
+{
+    private const string Unresponsive =
+        "the server closed the connection without a response: if it uses TLS, write https://HOST:PORT; if it requires a client certificate, pass one with --cert and --key";
+
+    /// <summary>Whether a later attempt may succeed. After a rejected token, that attempt logs in again.</summary>
+    public static bool IsTransient(GranaryException exception) =>
+        exception.IsTransient
+        || exception.StatusCode is StatusCode.Cancelled or StatusCode.Internal
+        || exception.Message.EndsWith("invalid auth token", StringComparison.Ordinal)
+        || exception.Message.EndsWith("revision of auth store is old", StringComparison.Ordinal);
+
+    public static string Of(GranaryException exception)
+    {
+        var cause = exception.InnerException is RpcException call ? call.Status.DebugException : exception.InnerException;
+        if (Failures.IsConnectTimeout(cause) || cause is HttpRequestException { HttpRequestError: HttpRequestError.ConnectionError, InnerException: null })
+        {
+            return "the server cannot be reached: the connection attempt timed out";
+        }
+
+        for (var reason = cause; reason is not null; reason = reason.InnerException)
+        {
+            switch (reason)
+            {
+                case SettingsException refused:
+                    return refused.Message;
+
+                // A server that closes with bytes unread resets the connection. An IOException means that the call had already started.
+                case SocketException { SocketErrorCode: SocketError.ConnectionReset or SocketError.Shutdown or SocketError.NotConnected }
+                    when cause is not IOException:
+                    return Unresponsive;
+                case SocketException unreachable:
+                    return $"the server cannot be reached: {unreachable.Message}";
+                case AuthenticationException noTls:
+                    return $"the TLS handshake failed: {noTls.Message} If the server does not use TLS, write http://HOST:PORT";
+            }
+        }
+
+        // The call did not start, although the network works.
+        return cause is HttpRequestException ? Unresponsive : $"the server returned {exception.StatusCode}: {exception.Message}";
+    }
+}

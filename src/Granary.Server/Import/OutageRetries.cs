@@ -1,0 +1,73 @@
+using Granary.Client;
+using Granary.Server.Commands;
+
+namespace Granary.Server.Import;
+
+/// <summary>
+/// Retries a call after a lost connection, as long as the server was reached within the last minute. A longer outage, or a server that was never
+/// reached, is reported to the caller.
+/// </summary>
+internal sealed class OutageRetries(string address, TimeProvider time)
+{
+    private static readonly TimeSpan MaxOutage = TimeSpan.FromMinutes(1);
+    private static readonly TimeSpan Interval = TimeSpan.FromSeconds(1);
+
+    private readonly Lock _gate = new();
+
+    // When data last arrived, and when a lost connection was last reported.
+    private long? _lastResponse;
+    private long? _lastReport;
+
+    /// <summary>Records that the server has sent data.</summary>
+    public void Responded()
+    {
+        lock (_gate)
+        {
+            _lastResponse = time.GetTimestamp();
+        }
+    }
+
+    /// <summary>Runs a call, and retries it after transient errors.</summary>
+    /// <exception cref="GranaryException">The server returned an error, or cannot be reached for too long.</exception>
+    public async Task<T> Run<T>(Func<Task<T>> call, CancellationToken cancellationToken)
+    {
+        while (true)
+        {
+            try
+            {
+                var result = await call();
+                Responded();
+                return result;
+            }
+            catch (GranaryException exception) when (ConnectionFailure.IsTransient(exception) && !cancellationToken.IsCancellationRequested && HasRespondedRecently())
+            {
+                Report(exception);
+                await Task.Delay(Interval, time, cancellationToken);
+            }
+        }
+    }
+
+    private bool HasRespondedRecently()
+    {
+        lock (_gate)
+        {
+            return _lastResponse is { } lastResponse && time.GetElapsedTime(lastResponse) < MaxOutage;
+        }
+    }
+
+    // One lost connection fails several calls; report it once.
+    private void Report(GranaryException exception)
+    {
+        lock (_gate)
+        {
+            if (_lastReport is { } lastReport && time.GetElapsedTime(lastReport) < Interval)
+            {
+                return;
+            }
+
+            _lastReport = time.GetTimestamp();
+        }
+
+        Console.Error.WriteLine($"granary: lost the connection to {address}: {exception.Message}; resuming");
+    }
+}
