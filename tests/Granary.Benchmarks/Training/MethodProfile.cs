@@ -25,6 +25,25 @@ internal sealed record MethodProfile(string Name, int CodeBytes, IReadOnlyList<P
         return end < 0 ? throw new FormatException("The runtime's profile has no end.") : [.. text[..end].Split("\n@@@ ").Skip(1).Select(ReadMethod)];
     }
 
+    /// <summary>Combines one method's profiles from several processes, so that a branch is cold only if it was cold in all of them.</summary>
+    /// <remarks>Branch counts are added. Samples of types cannot be, so each comes from the hottest process that reached the call.</remarks>
+    public static MethodProfile Merge(IEnumerable<MethodProfile> profiles)
+    {
+        var byHeat = profiles.OrderByDescending(static profile => profile.Heat).ToList();
+        var hottest = byHeat[0];
+
+        // Instantiations of a generic method may have different probes.
+        var compatible = byHeat.FindAll(profile => Positions(profile).SequenceEqual(Positions(hottest)));
+        return hottest with
+        {
+            Probes = [.. hottest.Probes.Select((probe, i) => probe.Kind == ProbeKind.Edge
+                ? probe with { Count = compatible.Sum(profile => profile.Probes[i].Count) }
+                : compatible.Select(profile => profile.Probes[i]).FirstOrDefault(static other => other.WasReached, probe))],
+        };
+
+        static IEnumerable<(ProbeKind, int, int)> Positions(MethodProfile profile) => profile.Probes.Select(static probe => (probe.Kind, probe.Offset, probe.Other));
+    }
+
     private static MethodProfile ReadMethod(string record)
     {
         var parts = record.Split("\nSchema ");

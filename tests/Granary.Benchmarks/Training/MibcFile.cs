@@ -39,7 +39,9 @@ internal sealed class MibcFile
     }
 
     /// <summary>Writes the file. The compiler finds the assembly in it by the file's name, so the file cannot be renamed.</summary>
-    public void Save(string path)
+    /// <param name="path">The file.</param>
+    /// <param name="versions">The versions that were trained on. They go into a second entry of the archive, which the compiler ignores.</param>
+    public void Save(string path, string versions)
     {
         var name = Path.GetFileName(path);
         AddMethod("AssemblyDictionary", _groups);
@@ -50,6 +52,11 @@ internal sealed class MibcFile
         new ManagedPEBuilder(PEHeaderBuilder.CreateLibraryHeader(), new MetadataRootBuilder(_metadata), _bodies.Builder).Serialize(image);
 
         using var zip = new ZipArchive(File.Create(path), ZipArchiveMode.Create);
+        using (var text = new StreamWriter(zip.CreateEntry("versions.txt").Open()))
+        {
+            text.Write(versions);
+        }
+
         using var entry = zip.CreateEntry($"{name}.dll", CompressionLevel.SmallestSize).Open();
         image.WriteContentTo(entry);
     }

@@ -23,4 +23,6 @@ internal sealed record Probe(ProbeKind Kind, int Offset, int Other)
 
     /// <summary>Names with their assembly. An empty place of the sample is <c>NULL</c>.</summary>
     public IReadOnlyList<string> Types { get; init; } = [];
+
+    public bool WasReached => Count > 0 || Types.Any(static type => type != "NULL");
 }

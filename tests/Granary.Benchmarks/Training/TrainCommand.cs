@@ -1,4 +1,5 @@
 using System.CommandLine;
+using System.Diagnostics;
 using Granary.Testing;
 
 namespace Granary.Benchmarks.Training;
@@ -11,7 +12,7 @@ internal static class TrainCommand
 
     public static Command Create()
     {
-        var command = new Command("train", "Load the solution's build of the server, and write what it does most into the native server's Profile.mibc.");
+        var command = new Command("train", "Put load on the runtime build of the server, and write its hot methods to the native server's Profile.mibc.");
         command.SetAction(async (_, cancellationToken) =>
         {
             var path = Path.Combine(Repository.Root, "src", "Granary.Server", "Native", "Profile.mibc");
@@ -23,18 +24,23 @@ internal static class TrainCommand
                 throw new InvalidOperationException($"Only {added} of {busiest.Count} busy methods were found. Does this runtime name them differently?");
             }
 
-            file.Save(path);
+            file.Save(path, Versions());
             Console.WriteLine($"{added} of {busiest.Count} busy methods are in {path}.");
         });
         return command;
     }
 
-    // The instances of a generic method have one name. The counts of the busiest go to the instance for classes.
     private static IEnumerable<MethodProfile> Busiest(List<MethodProfile> profiles) => profiles
         .Where(static profile => profile.Heat >= LeastHeat || profile.IsBusyWithoutBranches)
         .OrderBy(static profile => profile.Name, StringComparer.Ordinal)
-        .ThenByDescending(static profile => profile.Heat)
-        .DistinctBy(static profile => (profile.Name, profile.CodeBytes));
+        .ThenBy(static profile => profile.CodeBytes);
+
+    // ProfileTests compares these lines with the versions of its own build.
+    private static string Versions()
+    {
+        var orleans = FileVersionInfo.GetVersionInfo(Path.Combine(Path.GetDirectoryName(GranaryProgram.OnRuntime)!, "Orleans.Runtime.dll"));
+        return $".NET {Environment.Version.ToString(2)}\nOrleans {orleans.FileMajorPart}.{orleans.FileMinorPart}\n";
+    }
 
     // Those of the server, of .NET and of ASP.NET.
     private static IEnumerable<string> Assemblies() =>

@@ -1,3 +1,4 @@
+using Google.Protobuf;
 using Granary.Benchmarks.Load;
 using Granary.Protos;
 using Granary.Testing;
@@ -6,72 +7,137 @@ using Grpc.Core;
 namespace Granary.Benchmarks.Training;
 
 /// <summary>
-/// Loads a server whose runtime counts in every method. The compiler takes a branch that was never taken here for a rare one. So this does what clients do,
-/// and not only what the comparison with etcd measures.
+/// Puts load on instrumented servers: first a single server, then a cluster on PostgreSQL. The compiler treats a branch that was never taken here as cold, so the load
+/// covers what clients do, and not only what the comparison with etcd measures.
 /// </summary>
 internal static class TrainingRun
 {
     private const int Clients = 50;
-    private const int Lives = 2000;
+    private const int LeasesOfSingleServer = 2000;
+    private const int LeasesOfFollower = 600;
 
     private static readonly TimeSpan EachLoad = TimeSpan.FromSeconds(3);
     private static readonly TimeSpan CallTimeout = TimeSpan.FromMinutes(1);
     private static readonly KeySpace Keys = new(20_000, 16, 256, seed: 1);
 
-    // No code that was compiled before, and no method leaves its first form, which is the one that counts.
-    private static readonly (string Name, string Value)[] Counting =
-        [("ReadyToRun", "0"), ("TieredPGO", "1"), ("TieredPGO_InstrumentOnlyHotCode", "0"), ("TC_CallCounting", "0"), ("TC_OnStackReplacement", "0"), ("WritePGOData", "1")];
-
-    /// <summary>Returns what was counted, when the server has ended.</summary>
-    /// <exception cref="InvalidOperationException">A call has failed: the profile would be of errors.</exception>
+    /// <summary>Returns one profile for each method, with the counts of all servers.</summary>
+    /// <exception cref="InvalidOperationException">A call has failed, so the profile would describe error paths.</exception>
     public static async Task<List<MethodProfile>> Run(CancellationToken cancellationToken)
     {
-        using var ports = new TwoPorts();
-        await using var server = Server.NotStarted(Product.Granary, ports.Flags);
-        var counts = Path.Combine(server.Home, "counts");
-        server.IsOnRuntime = true;
-        server.Variables["DOTNET_PGODataPath"] = counts;
-        foreach (var (name, value) in Counting)
-        {
-            server.Variables[$"DOTNET_{name}"] = value;
-        }
-
-        await server.StartAgain(cancellationToken);
-        await Load(new Uri(ports.Plain), new Uri(ports.Secure), ports.Trust, cancellationToken);
-        await server.Stop(cancellationToken);
-        return MethodProfile.Read(await File.ReadAllTextAsync(counts, cancellationToken));
+        List<MethodProfile> profiles = [.. await TrainSingleServer(cancellationToken), .. await TrainCluster(cancellationToken)];
+        return [.. profiles.GroupBy(static profile => (profile.Name, profile.CodeBytes)).Select(MethodProfile.Merge)];
     }
 
-    private static async Task Load(Uri plain, Uri secure, Credentials trust, CancellationToken cancellationToken)
+    private static async Task<List<MethodProfile>> TrainSingleServer(CancellationToken cancellationToken)
     {
+        using var ports = new TwoPorts();
+        await using var server = InstrumentedServer.Create(ports.Flags);
+        await server.StartAgain(cancellationToken);
+        var (plain, secure) = (new Uri(ports.Plain), new Uri(ports.Secure));
         await Fill.Run(plain, Keys, cancellationToken);
         var load = new LoadOptions { Endpoints = [plain], Keys = Keys, Warmup = TimeSpan.Zero, Duration = EachLoad };
-        LoadOptions[] loads =
-        [
-            .. Enum.GetValues<Workload>().Select(workload => load with { Workload = workload, Clients = workload is Workload.Page or Workload.List ? 4 : load.Clients }),
-            load with { Clients = 1, Connections = 1 },
-            load with { Workload = Workload.Mixed, Endpoints = [secure], Credentials = trust },
-        ];
-        foreach (var one in loads)
+        foreach (var workload in Enum.GetValues<Workload>())
         {
-            await Console.Error.WriteLineAsync($"train: {one.Workload}, {one.Clients} in flight, {one.Endpoints[0].Scheme}");
-            if ((await LoadRun.Run(one, cancellationToken)).FirstError is { } error)
-            {
-                throw new InvalidOperationException($"{one.Workload} has failed: {error}");
-            }
+            await Load("single server", load with { Workload = workload, Clients = workload is Workload.Page or Workload.List ? 4 : load.Clients }, cancellationToken);
         }
 
-        await Console.Error.WriteLineAsync("train: leases, deletions, deadlines, a snapshot");
-        using var connection = new Connection(secure, trust);
-        await ManyClients.ForEach(Clients, Lives, (_, number) => Life(connection, number, cancellationToken), cancellationToken);
+        await Load("single server", load with { Clients = 1, Connections = 1 }, cancellationToken);
+        await Load("TLS", load with { Workload = Workload.Mixed, Endpoints = [secure], Credentials = ports.Trust }, cancellationToken);
+        await Snapshot(secure, ports.Trust, cancellationToken);
+        await Leases(secure, ports.Trust, LeasesOfSingleServer / 2, cancellationToken);
+
+        var user = ports.Trust with { Token = await EnableAuthentication(plain, cancellationToken) };
+        foreach (var workload in (Workload[])[Workload.Mixed, Workload.Kubernetes])
+        {
+            await Load("TLS, user", load with { Workload = workload, Endpoints = [secure], Credentials = user }, cancellationToken);
+        }
+
+        await Leases(secure, user, LeasesOfSingleServer / 2, cancellationToken);
+        return await InstrumentedServer.Stop(server, cancellationToken);
+    }
+
+    private static async Task<List<MethodProfile>> TrainCluster(CancellationToken cancellationToken)
+    {
+        await using var database = await PostgresServer.Start(cancellationToken);
+
+        // Instrumented code is slow. The long election timeout keeps the first member the leader under load.
+        string[] flags = ["--engine=postgres", $"--postgres={database.ConnectionString()}", "--election-timeout=10000"];
+        await using var leader = InstrumentedServer.Create(flags);
+        await using var second = InstrumentedServer.Create(flags);
+        await using var third = InstrumentedServer.Create(flags);
+        await leader.StartAgain(cancellationToken);
+        await Task.WhenAll(second.StartAgain(cancellationToken), third.StartAgain(cancellationToken));
+
+        Uri[] all = [new(leader.Address), new(second.Address), new(third.Address)];
+        var keys = new KeySpace(5000, 16, 256, seed: 1);
+        await Fill.Run(all[0], keys, cancellationToken);
+        var load = new LoadOptions { Endpoints = all, Keys = keys, Connections = 6, Warmup = TimeSpan.Zero, Duration = EachLoad };
+        foreach (var workload in (Workload[])[Workload.Put, Workload.Range, Workload.Txn, Workload.Kubernetes])
+        {
+            await Load("cluster", load with { Workload = workload }, cancellationToken);
+        }
+
+        await Load("leader", load with { Endpoints = [all[0]], Clients = 1, Connections = 1 }, cancellationToken);
+        await Leases(all[1], credentials: null, LeasesOfFollower, cancellationToken);
+        var user = new Credentials(Token: await EnableAuthentication(all[0], cancellationToken));
+        await Load("cluster, user", load with { Workload = Workload.Mixed, Credentials = user }, cancellationToken);
+
+        List<MethodProfile> profiles = [];
+        foreach (var member in (Server[])[third, second, leader])
+        {
+            profiles.AddRange(await InstrumentedServer.Stop(member, cancellationToken));
+        }
+
+        return profiles;
+    }
+
+    private static async Task Load(string scenario, LoadOptions load, CancellationToken cancellationToken)
+    {
+        var result = await LoadRun.Run(load, cancellationToken);
+        await Console.Error.WriteLineAsync($"train: {scenario}: {load.Workload}, {load.Clients} in flight, {result.Requests} requests");
+        if (result.FirstError is { } error)
+        {
+            throw new InvalidOperationException($"{load.Workload} has failed: {error}");
+        }
+    }
+
+    /// <summary>Returns a simple token of a user who may read and write all keys. The user is not root, whose requests skip the permission checks.</summary>
+    private static async Task<string> EnableAuthentication(Uri endpoint, CancellationToken cancellationToken)
+    {
+        const string Name = "trainer";
+        using var connection = new Connection(endpoint);
+        var (auth, options) = (connection.Auth, new CallOptions(cancellationToken: cancellationToken));
+        var allKeys = new Permission { PermType = Permission.Types.Type.Readwrite, Key = ByteString.CopyFrom(0), RangeEnd = ByteString.CopyFrom(0) };
+        await auth.RoleAddAsync(new AuthRoleAddRequest { Name = Name }, options);
+        await auth.RoleGrantPermissionAsync(new AuthRoleGrantPermissionRequest { Name = Name, Perm = allKeys }, options);
+        foreach (var user in (string[])["root", Name])
+        {
+            await auth.UserAddAsync(new AuthUserAddRequest { Name = user, Password = user }, options);
+            await auth.UserGrantRoleAsync(new AuthUserGrantRoleRequest { User = user, Role = user }, options);
+        }
+
+        await auth.AuthEnableAsync(new AuthEnableRequest(), options);
+        return (await auth.AuthenticateAsync(new AuthenticateRequest { Name = Name, Password = Name }, options)).Token;
+    }
+
+    private static async Task Snapshot(Uri endpoint, Credentials credentials, CancellationToken cancellationToken)
+    {
+        using var connection = new Connection(endpoint, credentials);
         using var snapshot = connection.Maintenance.Snapshot(new SnapshotRequest(), cancellationToken: cancellationToken);
         while (await snapshot.ResponseStream.MoveNext(cancellationToken))
         {
         }
     }
 
-    /// <summary>The life of a leased key. Each call has a deadline, as those of etcd's own clients have.</summary>
-    private static async Task Life(Connection connection, int number, CancellationToken cancellationToken)
+    private static async Task Leases(Uri endpoint, Credentials? credentials, int count, CancellationToken cancellationToken)
+    {
+        using var connection = new Connection(endpoint, credentials);
+        await ManyClients.ForEach(Clients, count, (_, number) => UseLease(connection, number, cancellationToken), cancellationToken);
+        await Console.Error.WriteLineAsync($"train: {count} leases, with deletions and deadlines");
+    }
+
+    /// <summary>Takes a leased key from grant to revocation. Each call has a deadline, as with etcd's own clients.</summary>
+    private static async Task UseLease(Connection connection, int number, CancellationToken cancellationToken)
     {
         var options = new CallOptions(deadline: DateTime.UtcNow + CallTimeout, cancellationToken: cancellationToken);
         var key = Keys.Key(number);
