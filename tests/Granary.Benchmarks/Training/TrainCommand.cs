@@ -38,8 +38,9 @@ internal static class TrainCommand
     // ProfileTests compares these lines with the versions of its own build.
     private static string Versions()
     {
-        var orleans = FileVersionInfo.GetVersionInfo(Path.Combine(Path.GetDirectoryName(GranaryProgram.OnRuntime)!, "Orleans.Runtime.dll"));
-        return $".NET {Environment.Version.ToString(2)}\nOrleans {orleans.FileMajorPart}.{orleans.FileMinorPart}\n";
+        // The file and assembly versions of Orleans omit the minor version.
+        var orleans = FileVersionInfo.GetVersionInfo(Path.Combine(Path.GetDirectoryName(GranaryProgram.OnRuntime)!, "Orleans.Runtime.dll")).ProductVersion!.Split('.');
+        return $".NET {Environment.Version.ToString(2)}\nOrleans {orleans[0]}.{orleans[1]}\n";
     }
 
     // Those of the server, of .NET and of ASP.NET.

@@ -31,8 +31,9 @@ public sealed class ProfileTests
     [Fact]
     public void The_profile_was_trained_on_these_minor_versions_of_dotnet_and_Orleans()
     {
-        var orleans = FileVersionInfo.GetVersionInfo(Path.Combine(AppContext.BaseDirectory, "Orleans.Runtime.dll"));
-        var current = $".NET {Environment.Version.ToString(2)}\nOrleans {orleans.FileMajorPart}.{orleans.FileMinorPart}\n";
+        // The file and assembly versions of Orleans omit the minor version.
+        var orleans = FileVersionInfo.GetVersionInfo(Path.Combine(AppContext.BaseDirectory, "Orleans.Runtime.dll")).ProductVersion!.Split('.');
+        var current = $".NET {Environment.Version.ToString(2)}\nOrleans {orleans[0]}.{orleans[1]}\n";
         using var profile = OpenProfile();
         using var text = new StreamReader(profile.GetEntry("versions.txt")?.Open() ?? new MemoryStream("unrecorded versions\n"u8.ToArray()));
         var trained = text.ReadToEnd();
