@@ -12,7 +12,7 @@ public sealed class AccessTests(Browser browser) : ConsoleTest(browser)
         await SignIn(page, "ann", "wrong");
         await Assertions.Expect(Dialog(page)).ToContainTextAsync("authentication failed");
         await SignIn(page, "ann", "anns");
-        await Assertions.Expect(page.GetByText("signed in as ann", new PageGetByTextOptions { Exact = true })).ToBeVisibleAsync();
+        await Assertions.Expect(page.GetByRole(AriaRole.Banner).GetByText("Signed in as ann", new LocatorGetByTextOptions { Exact = true })).ToBeVisibleAsync();
         await Assertions.Expect(page.GetByRole(AriaRole.Treeitem)).ToHaveTextAsync(["▸app/2", "single"]);
         await Assertions.Expect(page.GetByTestId("tree-count")).ToHaveTextAsync("3 keys");
         await Row(page, "app/").ClickAsync();
@@ -21,7 +21,7 @@ public sealed class AccessTests(Browser browser) : ConsoleTest(browser)
         Assert.Equal("0 0 ", await page.EvaluateAsync<string>("() => `${localStorage.length} ${sessionStorage.length} ${document.cookie}`"));
 
         await page.GotoAsync($"{Server.Address}/console/#/live?prefix=app/");
-        await Assertions.Expect(page.GetByTestId("state")).ToHaveTextAsync("following");
+        await Assertions.Expect(page.GetByTestId("state")).ToHaveTextAsync("watching");
         await Button(page, "Sign out").ClickAsync();
         await Dialog(page).WaitForAsync();
         await page.Keyboard.PressAsync("Escape");
@@ -41,24 +41,24 @@ public sealed class AccessTests(Browser browser) : ConsoleTest(browser)
         await Dialog(page).GetByLabel("Name").FillAsync("writers");
         await Button(Dialog(page), "Add").ClickAsync();
         await Assertions.Expect(Dialog(page)).ToHaveCountAsync(0);
-        await page.GetByRole(AriaRole.Listitem).Filter(new LocatorFilterOptions { HasText = "writers" }).GetByRole(AriaRole.Button, new LocatorGetByRoleOptions { Name = "Permit" }).ClickAsync();
+        await page.GetByRole(AriaRole.Listitem).Filter(new LocatorFilterOptions { HasText = "writers" }).GetByRole(AriaRole.Button, new LocatorGetByRoleOptions { Name = "Grant permission" }).ClickAsync();
         await Dialog(page).GetByLabel("Permission").SelectOptionAsync("WRITE");
         await Dialog(page).GetByLabel("Key", new LocatorGetByLabelOptions { Exact = true }).FillAsync("inbox/");
-        await Button(Dialog(page), "Permit").ClickAsync();
+        await Button(Dialog(page), "Grant").ClickAsync();
         await Assertions.Expect(page.GetByText("write the prefix inbox/")).ToBeVisibleAsync();
-        await page.GetByRole(AriaRole.Listitem).Filter(new LocatorFilterOptions { HasText = "ann" }).GetByRole(AriaRole.Button, new LocatorGetByRoleOptions { Name = "Give a role" }).ClickAsync();
+        await page.GetByRole(AriaRole.Listitem).Filter(new LocatorFilterOptions { HasText = "ann" }).GetByRole(AriaRole.Button, new LocatorGetByRoleOptions { Name = "Grant role" }).ClickAsync();
         await Dialog(page).GetByLabel("Role").SelectOptionAsync("writers");
-        await Button(Dialog(page), "Give").ClickAsync();
+        await Button(Dialog(page), "Grant").ClickAsync();
         await Assertions.Expect(Dialog(page)).ToHaveCountAsync(0);
         await page.GetByRole(AriaRole.Combobox, new PageGetByRoleOptions { Name = "User" }).SelectOptionAsync("ann");
         await page.GetByLabel("Key", new PageGetByLabelOptions { Exact = true }).FillAsync("inbox/1");
-        await Assertions.Expect(page.GetByText("May not read it.")).ToBeVisibleAsync();
-        await Assertions.Expect(page.GetByText("May write and delete it: by the role writers: write of the prefix inbox/.")).ToBeVisibleAsync();
+        await Assertions.Expect(page.GetByText("Read: denied.")).ToBeVisibleAsync();
+        await Assertions.Expect(page.GetByText("Write and delete: allowed by the role writers (write access to the prefix inbox/).")).ToBeVisibleAsync();
         await page.GetByLabel("Key", new PageGetByLabelOptions { Exact = true }).FillAsync("app/x");
-        await Assertions.Expect(page.GetByText("May read it: by the role readers: read of the prefix app/.")).ToBeVisibleAsync();
-        await Button(page, "Switch it off").ClickAsync();
-        await Button(Dialog(page), "Switch off").ClickAsync();
-        await Assertions.Expect(page.GetByText("Authentication is off: whoever reaches")).ToBeVisibleAsync();
+        await Assertions.Expect(page.GetByText("Read: allowed by the role readers (read access to the prefix app/).")).ToBeVisibleAsync();
+        await Button(page, "Disable authentication").ClickAsync();
+        await Button(Dialog(page), "Disable").ClickAsync();
+        await Assertions.Expect(page.GetByText("Authentication is disabled: every client")).ToBeVisibleAsync();
     }
 
     [Fact]
@@ -68,7 +68,7 @@ public sealed class AccessTests(Browser browser) : ConsoleTest(browser)
         var page = await SignedInBeforeARestart();
         await Refresh(page);
         await SignIn(page, "root", "roots");
-        await Assertions.Expect(page.GetByText("signed in as root", new PageGetByTextOptions { Exact = true })).ToBeVisibleAsync();
+        await Assertions.Expect(page.GetByRole(AriaRole.Banner).GetByText("Signed in as root", new LocatorGetByTextOptions { Exact = true })).ToBeVisibleAsync();
     }
 
     [Fact]
@@ -102,7 +102,7 @@ public sealed class AccessTests(Browser browser) : ConsoleTest(browser)
 
         await page.RunAndWaitForResponseAsync(() => Task.FromResult(signedIn.TrySetResult()), static answer => !answer.Ok);
         await page.RunAndWaitForResponseAsync(() => Button(page, "Refresh").ClickAsync(), static answer => answer.Url.Contains("/console/children", StringComparison.Ordinal) && answer.Ok);
-        await Assertions.Expect(page.GetByText("signed in as root", new PageGetByTextOptions { Exact = true })).ToBeVisibleAsync();
+        await Assertions.Expect(page.GetByRole(AriaRole.Banner).GetByText("Signed in as root", new LocatorGetByTextOptions { Exact = true })).ToBeVisibleAsync();
     }
 
     // Not by the mouse. A page that has missed the server asks again by itself, and its dialog may cover the button already.
@@ -114,7 +114,7 @@ public sealed class AccessTests(Browser browser) : ConsoleTest(browser)
         await Users();
         var page = await Open("");
         await SignIn(page, "root", "roots");
-        await Assertions.Expect(page.GetByText("signed in as root", new PageGetByTextOptions { Exact = true })).ToBeVisibleAsync();
+        await Assertions.Expect(page.GetByRole(AriaRole.Banner).GetByText("Signed in as root", new LocatorGetByTextOptions { Exact = true })).ToBeVisibleAsync();
         await Server.Kill(Stop);
         await Server.StartAgain(Stop);
         return page;

@@ -45,7 +45,7 @@ public sealed class ChartsTests(Browser browser) : ConsoleTest(browser)
         await page.GetByRole(AriaRole.Slider).FocusAsync();
         await page.Keyboard.PressAsync("Home");
         await Assertions.Expect(page.GetByTestId("moment")).ToHaveTextAsync(new Regex(":"));
-        await Assertions.Expect(page.GetByRole(AriaRole.Columnheader, new PageGetByRoleOptions { Name = "Then" }).First).ToBeVisibleAsync();
+        await Assertions.Expect(page.GetByRole(AriaRole.Columnheader, new PageGetByRoleOptions { Name = "Selected" }).First).ToBeVisibleAsync();
         await page.Keyboard.PressAsync("End");
         await Assertions.Expect(page.GetByTestId("moment")).ToHaveTextAsync("now");
     }
@@ -55,7 +55,7 @@ public sealed class ChartsTests(Browser browser) : ConsoleTest(browser)
     {
         var page = await Open("#/cluster");
         var ranges = page.GetByRole(AriaRole.Group, new PageGetByRoleOptions { Name = "Ranges" }).GetByRole(AriaRole.Listitem);
-        await Assertions.Expect(ranges).ToContainTextAsync(["before h", "h up to p", "from p on"]);
+        await Assertions.Expect(ranges).ToContainTextAsync(["before h", "h up to p", "from p onward"]);
         using var enough = CancellationTokenSource.CreateLinkedTokenSource(Stop);
         var writing = Task.Run(
             async () =>
@@ -69,7 +69,7 @@ public sealed class ChartsTests(Browser browser) : ConsoleTest(browser)
             },
             Stop);
         await Assertions.Expect(ranges).ToHaveTextAsync(
-            [new Regex(@"^before h ?0 reads/s, (?!0 )\S+ writes/s"), new Regex(@"^h up to p ?0 reads/s, (?!0 )\S+ writes/s"), new Regex(@"^from p on ?(?!0 )\S+ reads/s, 0 writes/s")]);
+            [new Regex(@"^before h ?0 reads/s, (?!0 )\S+ writes/s"), new Regex(@"^h up to p ?0 reads/s, (?!0 )\S+ writes/s"), new Regex(@"^from p onward ?(?!0 )\S+ reads/s, 0 writes/s")]);
         await enough.CancelAsync();
         await writing;
     }
@@ -96,7 +96,7 @@ public sealed class ChartsTests(Browser browser) : ConsoleTest(browser)
         await Dialog(page).GetByLabel("User").FillAsync("ann");
         await Dialog(page).GetByLabel("Password").FillAsync("anns");
         await Button(Dialog(page), "Sign in").ClickAsync();
-        await Assertions.Expect(page.GetByText("The figures of this server are for those who have the role root.")).ToBeVisibleAsync();
+        await Assertions.Expect(page.GetByText("The root role is required to view the statistics of this server.")).ToBeVisibleAsync();
         await Assertions.Expect(page.GetByRole(AriaRole.Figure)).ToHaveCountAsync(0);
     }
 

@@ -214,11 +214,11 @@ public sealed class KeysTests(Browser browser) : ConsoleTest(browser)
         await Assertions.Expect(Dialog(first)).ToHaveCountAsync(0);
         await Dialog(second).GetByRole(AriaRole.Textbox).FillAsync("of the second");
         await Button(second, "Save").ClickAsync();
-        await Assertions.Expect(Dialog(second)).ToContainTextAsync("Somebody was faster");
+        await Assertions.Expect(Dialog(second)).ToContainTextAsync("Conflict: another client");
         await Assertions.Expect(Dialog(second)).ToContainTextAsync("of the first");
         Assert.Equal("of the first", (await Client.GetAsync("shared", cancellationToken: Stop))!.Value.ToString());
         await Assertions.Expect(Dialog(second).GetByRole(AriaRole.Textbox)).ToHaveValueAsync("of the second");
-        await Button(second, "Save mine over it").ClickAsync();
+        await Button(second, "Overwrite").ClickAsync();
         await Assertions.Expect(Dialog(second)).ToHaveCountAsync(0);
         await Assertions.Expect(second.GetByRole(AriaRole.Tabpanel)).ToContainTextAsync("of the second");
     }
@@ -250,9 +250,9 @@ public sealed class KeysTests(Browser browser) : ConsoleTest(browser)
 
         var page = await Open("#/keys?key=color");
         await page.GetByRole(AriaRole.Tab, new PageGetByRoleOptions { Name = "History" }).ClickAsync();
-        await Assertions.Expect(page.GetByText("It was created at revision 2.")).ToBeVisibleAsync();
-        await Assertions.Expect(page.GetByLabel("What changed")).ToContainTextAsync("− green");
-        await Assertions.Expect(page.GetByLabel("What changed")).ToContainTextAsync("+ blue");
+        await Assertions.Expect(page.GetByText("The key was created at revision 2.")).ToBeVisibleAsync();
+        await Assertions.Expect(page.GetByLabel("Differences")).ToContainTextAsync("− green");
+        await Assertions.Expect(page.GetByLabel("Differences")).ToContainTextAsync("+ blue");
         await page.GetByRole(AriaRole.Textbox, new PageGetByRoleOptions { Name = "Revision" }).FillAsync("2");
         await page.Keyboard.PressAsync("Tab");
         await Assertions.Expect(page.GetByText("as of revision 2", new PageGetByTextOptions { Exact = true })).ToBeVisibleAsync();

@@ -19,7 +19,7 @@ public sealed class ReadOnlyTests(Browser browser) : ConsoleTest(browser)
         {
             await page.GotoAsync($"{Server.Address}/console/{view}");
             await page.GetByText(shown).WaitForAsync();
-            await Assertions.Expect(page.GetByText("read only")).ToBeVisibleAsync();
+            await Assertions.Expect(page.GetByText("read-only")).ToBeVisibleAsync();
             foreach (var writing in (string[])["New key", "Edit", "Delete", "Revoke", "Compact", "Defragment", "Disarm", "Add user", "Add role"])
             {
                 await Assertions.Expect(page.GetByRole(AriaRole.Button, new PageGetByRoleOptions { Name = writing })).ToHaveCountAsync(0);

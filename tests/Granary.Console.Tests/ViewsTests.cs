@@ -11,24 +11,24 @@ public sealed class ViewsTests(Browser browser) : ConsoleTest(browser)
     {
         await Put(("live/a", "old"), ("elsewhere", "x"));
         var page = await Open("#/live?prefix=live/");
-        await Assertions.Expect(page.GetByTestId("state")).ToHaveTextAsync("following");
+        await Assertions.Expect(page.GetByTestId("state")).ToHaveTextAsync("watching");
         await Put(("live/a", "new"), ("elsewhere", "y"), ("live/b", "made"));
         await Client.DeleteAsync("live/b", cancellationToken: Stop);
         await Assertions.Expect(Changes(page)).ToHaveTextAsync([new Regex("deletelive/b"), new Regex("createlive/bmade"), new Regex("putlive/anew")]);
         await Button(page, "live/a").ClickAsync();
-        await Assertions.Expect(page.GetByLabel("What changed")).ToContainTextAsync("− old");
-        await Assertions.Expect(page.GetByLabel("What changed")).ToContainTextAsync("+ new");
-        await page.GetByLabel("Kind").SelectOptionAsync("delete");
+        await Assertions.Expect(page.GetByLabel("Differences")).ToContainTextAsync("− old");
+        await Assertions.Expect(page.GetByLabel("Differences")).ToContainTextAsync("+ new");
+        await page.GetByLabel("Event type").SelectOptionAsync("delete");
         await Assertions.Expect(Changes(page)).ToHaveCountAsync(1);
-        await page.GetByLabel("Kind").SelectOptionAsync("");
-        await page.GetByLabel("Key has").FillAsync("/a");
+        await page.GetByLabel("Event type").SelectOptionAsync("");
+        await page.GetByLabel("Key contains").FillAsync("/a");
         await Assertions.Expect(Changes(page)).ToHaveCountAsync(1);
-        await page.GetByLabel("Key has").FillAsync("");
+        await page.GetByLabel("Key contains").FillAsync("");
         await Button(page, "Pause").ClickAsync();
         await Put(("live/c", "later"));
         await Assertions.Expect(page.GetByTestId("state")).ToHaveTextAsync("paused, 1 more");
         await Assertions.Expect(Changes(page)).ToHaveCountAsync(3);
-        await Button(page, "Go on").ClickAsync();
+        await Button(page, "Resume").ClickAsync();
         await Assertions.Expect(Changes(page)).ToHaveCountAsync(4);
     }
 
@@ -37,7 +37,7 @@ public sealed class ViewsTests(Browser browser) : ConsoleTest(browser)
     public async Task A_thousand_changes_a_second_do_not_stall_the_page_and_only_the_last_are_kept()
     {
         var page = await Open("#/live?prefix=burst/");
-        await Assertions.Expect(page.GetByTestId("state")).ToHaveTextAsync("following");
+        await Assertions.Expect(page.GetByTestId("state")).ToHaveTextAsync("watching");
         var devTools = await page.Context.NewCDPSessionAsync(page);
         await devTools.SendAsync("Performance.enable", new Dictionary<string, object> { ["timeDomain"] = "threadTicks" });
         var before = await Worked(devTools);
@@ -48,7 +48,7 @@ public sealed class ViewsTests(Browser browser) : ConsoleTest(browser)
             await timer.WaitForNextTickAsync(Stop);
         }
 
-        await Assertions.Expect(page.GetByTestId("total")).ToHaveTextAsync("5,000 in all");
+        await Assertions.Expect(page.GetByTestId("total")).ToHaveTextAsync("5,000 total");
         var worked = await Worked(devTools) - before;
         TestContext.Current.TestOutputHelper!.WriteLine(string.Create(CultureInfo.InvariantCulture, $"the page worked for {worked.TotalMilliseconds:F0} ms"));
         Assert.InRange(worked, TimeSpan.FromMilliseconds(1), TimeSpan.FromSeconds(10));
@@ -62,7 +62,7 @@ public sealed class ViewsTests(Browser browser) : ConsoleTest(browser)
     {
         const int Many = 200_000;
         var page = await Open("#/live?prefix=hour/");
-        await Assertions.Expect(page.GetByTestId("state")).ToHaveTextAsync("following");
+        await Assertions.Expect(page.GetByTestId("state")).ToHaveTextAsync("watching");
         var devTools = await page.Context.NewCDPSessionAsync(page);
         await Play(Many / 20);
         var (full, nodes) = await Held();
@@ -79,7 +79,7 @@ public sealed class ViewsTests(Browser browser) : ConsoleTest(browser)
         {
             await Put([.. Enumerable.Range(0, count).Select(static i => ($"hour/{i}", "v"))]);
             var total = count == Many / 20 ? count : Many;
-            await Assertions.Expect(page.GetByTestId("total")).ToHaveTextAsync(string.Create(CultureInfo.InvariantCulture, $"{total:N0} in all"));
+            await Assertions.Expect(page.GetByTestId("total")).ToHaveTextAsync(string.Create(CultureInfo.InvariantCulture, $"{total:N0} total"));
         }
 
         async Task<(double Bytes, int Nodes)> Held()
@@ -110,7 +110,7 @@ public sealed class ViewsTests(Browser browser) : ConsoleTest(browser)
         await Assertions.Expect(page.GetByText(new Regex("of 10 min 0 s left"))).ToBeVisibleAsync();
         await page.GoBackAsync();
         await page.GetByRole(AriaRole.Button, new PageGetByRoleOptions { NameRegex = new Regex("^Revoke") }).ClickAsync();
-        await Assertions.Expect(Dialog(page)).ToContainTextAsync("1 key that has it is deleted");
+        await Assertions.Expect(Dialog(page)).ToContainTextAsync("1 attached key will be deleted");
         await Button(Dialog(page), "Revoke").ClickAsync();
         await Assertions.Expect(page.GetByText("There are no leases.")).ToBeVisibleAsync();
         Assert.Null(await Client.GetAsync("held", cancellationToken: Stop));
@@ -128,7 +128,7 @@ public sealed class ViewsTests(Browser browser) : ConsoleTest(browser)
 
         var page = await Open("#/locks?name=deploy");
         await Assertions.Expect(page.GetByRole(AriaRole.Listitem)).ToContainTextAsync(["first", "second", "third"]);
-        await Assertions.Expect(page.GetByRole(AriaRole.Listitem)).ToContainTextAsync(["holds it", "waits, 1.", "waits, 2."]);
+        await Assertions.Expect(page.GetByRole(AriaRole.Listitem)).ToContainTextAsync(["holder", "waiter 1", "waiter 2"]);
     }
 
     [Fact]
@@ -172,19 +172,19 @@ public sealed class ViewsTests(Browser browser) : ConsoleTest(browser)
         var keys = await Open("");
         var live = await Open("#/live");
         await Row(keys, "before").WaitForAsync();
-        await Assertions.Expect(live.GetByTestId("state")).ToHaveTextAsync("following");
+        await Assertions.Expect(live.GetByTestId("state")).ToHaveTextAsync("watching");
         await (isKilled ? Server.Kill(Stop) : Server.Stop(Stop));
         await Button(keys, "Refresh").ClickAsync();
         foreach (var page in (IPage[])[keys, live])
         {
-            await Assertions.Expect(page.GetByText("The connection to the server is lost.")).ToBeVisibleAsync();
+            await Assertions.Expect(page.GetByText("The connection to the server was lost.")).ToBeVisibleAsync();
         }
 
         await Server.StartAgain(Stop);
         await Put(("after", "2"));
         foreach (var page in (IPage[])[keys, live])
         {
-            await Assertions.Expect(page.GetByText("The connection to the server is lost.")).ToHaveCountAsync(0);
+            await Assertions.Expect(page.GetByText("The connection to the server was lost.")).ToHaveCountAsync(0);
         }
 
         await Button(keys, "Refresh").ClickAsync();

@@ -66,7 +66,7 @@ export function App() {
   return (
     <>
       <a class="skip" href="#main" onClick={(event) => (event.preventDefault(), document.getElementById('main')!.focus())}>
-        To the content
+        Skip to content
       </a>
       <header class="top">
         <span class="brand">Granary</span>
@@ -78,7 +78,7 @@ export function App() {
           ))}
         </nav>
         <span class="spread" />
-        {readOnly && <span class="badge">read only</span>}
+        {readOnly && <span class="badge">read-only</span>}
         {isAsked && (
           <button type="button" class="small" onClick={() => session.set({ ...session.value, isAnswering: true })}>
             Sign in
@@ -87,7 +87,7 @@ export function App() {
         {user !== null && (
           <>
             <span class="quiet">
-              signed in as <bdi>{user}</bdi>
+              Signed in as <bdi>{user}</bdi>
             </span>
             <button type="button" class="small" onClick={signOut}>
               Sign out
@@ -128,12 +128,12 @@ function LostBanner() {
     if (lost) {
       setWasLost(true);
     } else if (wasLost) {
-      announce('The server is back');
+      announce('Reconnected to the server');
     }
   }, [lost]);
   return lost ? (
     <p class="banner" role="alert">
-      The connection to the server is lost. The page asks for it, and goes on by itself.
+      The connection to the server was lost. Reconnecting automatically…
     </p>
   ) : null;
 }

@@ -52,7 +52,7 @@ export function AccessView() {
       {value && (
         <>
           <Switch isEnabled={value.isEnabled ?? true} canEdit={canEdit} hasRoot={value.users.some((one) => one.name === 'root' && one.roles.includes(rootRole))} onSwitched={reload} />
-          {!value.isAll && <p class="notice">You see your own rights. Who has the role root sees all users and roles.</p>}
+          {!value.isAll && <p class="notice">Showing your own permissions. The root role is required to see all users and roles.</p>}
           <MayPanel users={value.users} roles={value.roles} />
           <UsersPanel users={value.users} roles={value.roles} canEdit={canEdit} onChanged={reload} />
           <RolesPanel roles={value.roles} canEdit={canEdit} onChanged={reload} />
@@ -73,21 +73,21 @@ function Switch({ isEnabled, canEdit, hasRoot, onSwitched }: SwitchProps) {
   const [isAsking, setAsking] = useState(false);
   return (
     <p class="bar">
-      {isEnabled ? 'Authentication is on: who calls has to be a user.' : 'Authentication is off: whoever reaches the server may do everything.'}
+      {isEnabled ? 'Authentication is enabled: clients must authenticate.' : 'Authentication is disabled: every client has full access.'}
       {canEdit && (isEnabled || hasRoot) && (
         <button type="button" class="small" onClick={() => setAsking(true)}>
-          {isEnabled ? 'Switch it off' : 'Switch it on'}
+          {isEnabled ? 'Disable authentication' : 'Enable authentication'}
         </button>
       )}
-      {canEdit && !isEnabled && !hasRoot && <span class="quiet">To switch it on, add the user root, and give it the role root.</span>}
+      {canEdit && !isEnabled && !hasRoot && <span class="quiet">To enable authentication, add the user root and grant it the root role.</span>}
       {isAsking && (
         <Confirm
-          title={isEnabled ? 'Switch authentication off?' : 'Switch authentication on?'}
-          action={isEnabled ? 'Switch off' : 'Switch on'}
+          title={isEnabled ? 'Disable authentication?' : 'Enable authentication?'}
+          action={isEnabled ? 'Disable' : 'Enable'}
           onClose={() => setAsking(false)}
-          onConfirm={() => perform(isEnabled ? '/v3/auth/disable' : '/v3/auth/enable', {}, isEnabled ? 'Authentication is off' : 'Authentication is on', onSwitched)}
+          onConfirm={() => perform(isEnabled ? '/v3/auth/disable' : '/v3/auth/enable', {}, isEnabled ? 'Authentication disabled' : 'Authentication enabled', onSwitched)}
         >
-          {isEnabled ? 'Then whoever reaches the server may do everything.' : 'Then all clients have to sign in, and so do you.'}
+          {isEnabled ? 'Every client that can reach the server will have full access.' : 'All clients, including this console, will have to authenticate.'}
         </Confirm>
       )}
     </p>

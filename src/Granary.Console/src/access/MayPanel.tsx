@@ -2,7 +2,7 @@ import { useState } from 'preact/hooks';
 import { parse } from '../api/bytes';
 import { grantOf, type Role, type User } from './permissions';
 
-/** "What may this user do with this key?", answered from the roles that are shown. */
+/** "Check access to a key", answered from the roles that are shown. */
 export function MayPanel({ users, roles }: { users: User[]; roles: Role[] }) {
   const [chosen, setChosen] = useState('');
   const [key, setKey] = useState('');
@@ -14,7 +14,7 @@ export function MayPanel({ users, roles }: { users: User[]; roles: Role[] }) {
   const name = parse(key);
   return (
     <section class="card" aria-labelledby="may">
-      <h3 id="may">What may this user do with this key?</h3>
+      <h3 id="may">Check access to a key</h3>
       <div class="toolbar">
         <label class="pair">
           <span>User</span>
@@ -31,8 +31,8 @@ export function MayPanel({ users, roles }: { users: User[]; roles: Role[] }) {
       </div>
       {name !== '' && (
         <ul class="answer" aria-live="polite">
-          <Answer verb="read it" grant={grantOf(theirs, name, 'READ')} />
-          <Answer verb="write and delete it" grant={grantOf(theirs, name, 'WRITE')} />
+          <Answer verb="Read" grant={grantOf(theirs, name, 'READ')} />
+          <Answer verb="Write and delete" grant={grantOf(theirs, name, 'WRITE')} />
         </ul>
       )}
     </section>
@@ -42,10 +42,10 @@ export function MayPanel({ users, roles }: { users: User[]; roles: Role[] }) {
 const Answer = ({ verb, grant }: { verb: string; grant: string | null }) => (
   <li class={grant === null ? 'no' : 'yes'}>
     {grant === null ? (
-      `May not ${verb}.`
+      `${verb}: denied.`
     ) : (
       <>
-        May {verb}: by <bdi>{grant}</bdi>.
+        {verb}: allowed by <bdi>{grant}</bdi>.
       </>
     )}
   </li>

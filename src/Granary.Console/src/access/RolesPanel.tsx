@@ -8,9 +8,9 @@ import { rootRole, typeOf, wordsOf, type Role } from './permissions';
 
 type Asked = { what: 'add' } | { what: 'grant' | 'delete'; role: Role } | { what: 'revoke'; role: Role; permission: Permission };
 
-const aboutOne = 'the key alone';
+const aboutOne = 'this key only';
 const aboutPrefix = 'all keys with this prefix';
-const aboutOnwards = 'all keys from it on';
+const aboutOnwards = 'all keys from this key onward';
 
 /** The key and the end of a permission, as a person has said it. */
 function keysOf(written: string, about: string): { key: string; range_end?: string } {
@@ -48,7 +48,7 @@ export function RolesPanel({ roles, canEdit, onChanged }: RolesPanelProps) {
             <strong>
               <bdi>{role.name}</bdi>
             </strong>
-            {role.name === rootRole && <span class="quiet">may do everything</span>}
+            {role.name === rootRole && <span class="quiet">full access</span>}
             {role.permissions.map((permission, index) => (
               <span key={index} class="chip">
                 {typeOf(permission).toLowerCase()} <bdi>{wordsOf(permission)}</bdi>
@@ -56,7 +56,7 @@ export function RolesPanel({ roles, canEdit, onChanged }: RolesPanelProps) {
                   <button
                     type="button"
                     class="plain"
-                    aria-label={`Take from ${role.name}: ${wordsOf(permission)}`}
+                    aria-label={`Revoke from ${role.name}: ${wordsOf(permission)}`}
                     onClick={() => setAsked({ what: 'revoke', role, permission })}
                   >
                     ✕
@@ -69,7 +69,7 @@ export function RolesPanel({ roles, canEdit, onChanged }: RolesPanelProps) {
                 <span class="spread" />
                 {role.name !== rootRole && (
                   <button type="button" class="small" onClick={() => setAsked({ what: 'grant', role })}>
-                    Permit
+                    Grant permission
                   </button>
                 )}
                 <button type="button" class="small danger" aria-label={`Delete the role ${role.name}`} onClick={() => setAsked({ what: 'delete', role })}>
@@ -86,31 +86,31 @@ export function RolesPanel({ roles, canEdit, onChanged }: RolesPanelProps) {
           action="Add"
           fields={[{ name: 'name', label: 'Name' }]}
           onClose={close}
-          onSubmit={({ name }) => send('/v3/auth/role/add', { name }, 'Added')}
+          onSubmit={({ name }) => send('/v3/auth/role/add', { name }, 'Role added')}
         />
       )}
       {asked?.what === 'grant' && (
         <FormDialog
-          title={<>What may <bdi>{asked.role.name}</bdi> do?</>}
-          action="Permit"
+          title={<>Grant a permission to <bdi>{asked.role.name}</bdi></>}
+          action="Grant"
           fields={[
             { name: 'type', label: 'Permission', options: ['READ', 'WRITE', 'READWRITE'] },
             { name: 'key', label: 'Key', isOptional: true },
-            { name: 'about', label: 'It is about', options: [aboutPrefix, aboutOne, aboutOnwards] },
+            { name: 'about', label: 'Applies to', options: [aboutPrefix, aboutOne, aboutOnwards] },
           ]}
           onClose={close}
           onSubmit={({ type, key, about }) =>
-            send('/v3/auth/role/grant', { name: asked.role.name, perm: { permType: type, ...keysOf(key!, about!) } }, 'Permitted')
+            send('/v3/auth/role/grant', { name: asked.role.name, perm: { permType: type, ...keysOf(key!, about!) } }, 'Permission granted')
           }
         />
       )}
       {asked?.what === 'revoke' && (
         <Confirm
-          title={<>Take a permission from <bdi>{asked.role.name}</bdi>?</>}
-          action="Take"
+          title={<>Revoke a permission from <bdi>{asked.role.name}</bdi>?</>}
+          action="Revoke"
           onClose={close}
           onConfirm={() =>
-            send('/v3/auth/role/revoke', { role: asked.role.name, key: asked.permission.key, range_end: asked.permission.range_end }, 'The permission is taken')
+            send('/v3/auth/role/revoke', { role: asked.role.name, key: asked.permission.key, range_end: asked.permission.range_end }, 'Permission revoked')
           }
         >
           {typeOf(asked.permission).toLowerCase()} of <bdi>{wordsOf(asked.permission)}</bdi>
@@ -121,9 +121,9 @@ export function RolesPanel({ roles, canEdit, onChanged }: RolesPanelProps) {
           title={<>Delete the role <bdi>{asked.role.name}</bdi>?</>}
           action="Delete"
           onClose={close}
-          onConfirm={() => send('/v3/auth/role/delete', { role: asked.role.name }, 'Deleted')}
+          onConfirm={() => send('/v3/auth/role/delete', { role: asked.role.name }, 'Role deleted')}
         >
-          Whoever has it loses what it permits.
+          Users with this role will lose its permissions.
         </Confirm>
       )}
     </section>

@@ -19,7 +19,7 @@ export function SignInDialog() {
           run();
         }}
       >
-        <p>This server wants to know who is there.</p>
+        <p>This server requires authentication.</p>
         <label class="field">
           <span>User</span>
           <input value={name} autocomplete="username" required onInput={(event) => setName(event.currentTarget.value)} />
@@ -30,7 +30,7 @@ export function SignInDialog() {
         </label>
         <Failure error={error} />
         {location.protocol === 'http:' && !['localhost', '127.0.0.1', '[::1]'].includes(location.hostname) && (
-          <p class="notice">This page came without TLS: whoever listens on the network can read the password.</p>
+          <p class="notice">This connection does not use TLS: the password is sent unencrypted.</p>
         )}
         <footer>
           <button type="submit" class="primary" disabled={isBusy}>

@@ -40,7 +40,7 @@ export function UsersPanel({ users, roles, canEdit, onChanged }: UsersPanelProps
               <span key={role} class="chip">
                 <bdi>{role}</bdi>
                 {canEdit && (
-                  <button type="button" class="plain" aria-label={`Take the role ${role} from ${user.name}`} onClick={() => setAsked({ what: 'revoke', user, role })}>
+                  <button type="button" class="plain" aria-label={`Revoke the role ${role} from ${user.name}`} onClick={() => setAsked({ what: 'revoke', user, role })}>
                     ✕
                   </button>
                 )}
@@ -51,11 +51,11 @@ export function UsersPanel({ users, roles, canEdit, onChanged }: UsersPanelProps
                 <span class="spread" />
                 {roles.some(({ name }) => !user.roles.includes(name)) && (
                   <button type="button" class="small" onClick={() => setAsked({ what: 'grant', user })}>
-                    Give a role
+                    Grant role
                   </button>
                 )}
                 <button type="button" class="small" onClick={() => setAsked({ what: 'password', user })}>
-                  Password
+                  Change password
                 </button>
                 <button type="button" class="small danger" aria-label={`Delete ${user.name}`} onClick={() => setAsked({ what: 'delete', user })}>
                   Delete
@@ -74,35 +74,35 @@ export function UsersPanel({ users, roles, canEdit, onChanged }: UsersPanelProps
             { name: 'password', label: 'Password', isPassword: true },
           ]}
           onClose={close}
-          onSubmit={({ name, password }) => send('/v3/auth/user/add', { name, password }, 'Added')}
+          onSubmit={({ name, password }) => send('/v3/auth/user/add', { name, password }, 'User added')}
         />
       )}
       {asked?.what === 'password' && (
         <FormDialog
-          title={<>Password of <bdi>{asked.user.name}</bdi></>}
-          action="Set"
+          title={<>Change the password of <bdi>{asked.user.name}</bdi></>}
+          action="Change"
           fields={[{ name: 'password', label: 'New password', isPassword: true }]}
           onClose={close}
-          onSubmit={({ password }) => send('/v3/auth/user/changepw', { name: asked.user.name, password }, 'The password is set')}
+          onSubmit={({ password }) => send('/v3/auth/user/changepw', { name: asked.user.name, password }, 'Password changed')}
         />
       )}
       {asked?.what === 'grant' && (
         <FormDialog
-          title={<>Give <bdi>{asked.user.name}</bdi> a role</>}
-          action="Give"
+          title={<>Grant a role to <bdi>{asked.user.name}</bdi></>}
+          action="Grant"
           fields={[{ name: 'role', label: 'Role', options: roles.map(({ name }) => name).filter((name) => !asked.user.roles.includes(name)) }]}
           onClose={close}
-          onSubmit={({ role }) => send('/v3/auth/user/grant', { user: asked.user.name, role }, 'The role is given')}
+          onSubmit={({ role }) => send('/v3/auth/user/grant', { user: asked.user.name, role }, 'Role granted')}
         />
       )}
       {asked?.what === 'revoke' && (
         <Confirm
-          title={<>Take the role <bdi>{asked.role}</bdi> from <bdi>{asked.user.name}</bdi>?</>}
-          action="Take"
+          title={<>Revoke the role <bdi>{asked.role}</bdi> from <bdi>{asked.user.name}</bdi>?</>}
+          action="Revoke"
           onClose={close}
-          onConfirm={() => send('/v3/auth/user/revoke', { name: asked.user.name, role: asked.role }, 'The role is taken')}
+          onConfirm={() => send('/v3/auth/user/revoke', { name: asked.user.name, role: asked.role }, 'Role revoked')}
         >
-          What only this role permits them is refused from now on.
+          The user will lose the permissions that only this role grants.
         </Confirm>
       )}
       {asked?.what === 'delete' && (
@@ -110,9 +110,9 @@ export function UsersPanel({ users, roles, canEdit, onChanged }: UsersPanelProps
           title={<>Delete the user <bdi>{asked.user.name}</bdi>?</>}
           action="Delete"
           onClose={close}
-          onConfirm={() => send('/v3/auth/user/delete', { name: asked.user.name }, 'Deleted')}
+          onConfirm={() => send('/v3/auth/user/delete', { name: asked.user.name }, 'User deleted')}
         >
-          Their tokens are not taken any more.
+          The user's tokens will no longer be accepted.
         </Confirm>
       )}
     </section>

@@ -49,13 +49,13 @@ export async function readableSpans(name: string | null): Promise<Span[]> {
 /** By which of their roles' permissions somebody may read or write a key; null if they may not. */
 export function grantOf(roles: Role[], key: Bytes, type: 'READ' | 'WRITE'): string | null {
   if (roles.some(({ name }) => name === rootRole)) {
-    return 'the role root, which may do everything';
+    return 'the root role, which has full access';
   }
   const wanted = spanOf(key, '');
   for (const { name, permissions } of roles) {
     const permission = permissions.find((one) => allows(one, type) && covers(spanOfPermission(one), wanted));
     if (permission) {
-      return `the role ${name}: ${typeOf(permission).toLowerCase()} of ${wordsOf(permission)}`;
+      return `the role ${name} (${typeOf(permission).toLowerCase()} access to ${wordsOf(permission)})`;
     }
   }
   return null;
@@ -68,6 +68,6 @@ export function wordsOf(permission: Permission): string {
   return end === `${start}\0` ? `the key ${show(start)}`
     : start === '' && end === null ? 'all keys'
     : prefix.end === end && start !== '' ? `the prefix ${show(start)}`
-    : end === null ? `all keys from ${show(start)} on`
-    : `the keys from ${show(start)} to before ${show(end)}`;
+    : end === null ? `all keys from ${show(start)} onward`
+    : `the keys from ${show(start)} to ${show(end)} (exclusive)`;
 }

@@ -21,7 +21,7 @@ export class ApiError extends Error {
 /** The server did not answer. It is asked until it does; then whoever follows the connection tries again. */
 export class ConnectionError extends Error {
   constructor() {
-    super('The server does not answer.');
+    super('The server is not responding.');
   }
 }
 
@@ -131,7 +131,7 @@ async function refusalOf(answer: Response): Promise<ApiError> {
   } catch {
     if (certificateRefusal.test(body)) {
       return new ApiError(
-        'The client certificate of this browser has a common name (CN). Calls of the console are not let in with one, as with etcd. Open the console with a certificate without a common name, or with none, and sign in with name and password.',
+        'The client certificate of this browser has a common name (CN). As in etcd, the JSON gateway rejects such certificates. Open the console without a certificate, or with one that has no common name, and sign in with a user name and password.',
         3,
       );
     }

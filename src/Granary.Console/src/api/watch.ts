@@ -95,13 +95,13 @@ export class Watch {
       // The server stops, or has lost the others.
       this.goOnLater();
     } else if (error || !result) {
-      this.end(noted(new ApiError(error?.message ?? 'The server has said nothing.', error?.code ?? 2), this.token));
+      this.end(noted(new ApiError(error?.message ?? 'The server sent an empty response.', error?.code ?? 2), this.token));
     } else if (result.canceled && result.compact_revision && result.compact_revision !== '0') {
       this.next = BigInt(result.compact_revision);
       this.follower.onCompacted(result.compact_revision);
       this.connect();
     } else if (result.canceled) {
-      this.end(noted(new ApiError(result.cancel_reason ?? 'The server has ended it.', 7), this.token));
+      this.end(noted(new ApiError(result.cancel_reason ?? 'The server canceled the watch.', 7), this.token));
     } else {
       if (result.created) {
         this.failures = 0;

@@ -56,7 +56,7 @@ export function Chart({ title, lines, format, isBytes, history, minutes, at, onP
           viewBox={`0 0 ${width} ${height}`}
           preserveAspectRatio="none"
           role="img"
-          aria-label={`${title}, the last ${minutes} min`}
+          aria-label={`${title}, last ${minutes} min`}
           onPointerMove={point}
           onPointerLeave={() => onPoint(null)}
         >
@@ -76,9 +76,9 @@ export function Chart({ title, lines, format, isBytes, history, minutes, at, onP
         <thead>
           <tr>
             <td />
-            <th scope="col">{at === times.length - 1 ? 'Now' : 'Then'}</th>
-            <th scope="col">Least</th>
-            <th scope="col">Most</th>
+            <th scope="col">{at === times.length - 1 ? 'Latest' : 'Selected'}</th>
+            <th scope="col">Min</th>
+            <th scope="col">Max</th>
           </tr>
         </thead>
         <tbody>

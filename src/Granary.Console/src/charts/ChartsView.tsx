@@ -27,11 +27,11 @@ const charts: readonly Drawn[] = [
     ],
     format: rate,
   },
-  { title: 'Time of a read', lines: percentiles('readMedian', 'read99'), format: milliseconds },
-  { title: 'Time of a write or txn', lines: percentiles('writeMedian', 'write99'), format: milliseconds },
-  { title: 'Time of a commit', lines: percentiles('commitMedian', 'commit99'), format: milliseconds },
-  { title: 'Time of a disk sync', lines: percentiles('flushMedian', 'flush99'), format: milliseconds },
-  { title: 'Memory of the process', lines: [{ name: 'Resident', series: 'memory' }], format: bytes, isBytes: true },
+  { title: 'Read latency', lines: percentiles('readMedian', 'read99'), format: milliseconds },
+  { title: 'Write and txn latency', lines: percentiles('writeMedian', 'write99'), format: milliseconds },
+  { title: 'Commit latency', lines: percentiles('commitMedian', 'commit99'), format: milliseconds },
+  { title: 'Disk sync latency', lines: percentiles('flushMedian', 'flush99'), format: milliseconds },
+  { title: 'Process memory', lines: [{ name: 'Resident', series: 'memory' }], format: bytes, isBytes: true },
   {
     title: 'Database',
     lines: [
@@ -49,10 +49,10 @@ export function ChartsView() {
   return (
     <div class="page">
       <div class="bar">
-        <h2>The last hour</h2>
-        <span class="quiet">of the server that this page came from</span>
+        <h2>Last hour</h2>
+        <span class="quiet">on this server</span>
       </div>
-      <Failure error={error instanceof ApiError && error.isDenied ? new Error('The figures of this server are for those who have the role root.') : error} />
+      <Failure error={error instanceof ApiError && error.isDenied ? new Error('The root role is required to view the statistics of this server.') : error} />
       {history && history.times.length > 0 && <Charts history={history} />}
     </div>
   );
@@ -75,7 +75,7 @@ function Charts({ history }: { history: History }) {
     <>
       <label class="pair">
         <span>
-          The values told are those of: <strong data-testid="moment">{moment}</strong>
+          Showing values as of <strong data-testid="moment">{moment}</strong>
         </span>
         <input
           type="range"
@@ -96,8 +96,8 @@ function Charts({ history }: { history: History }) {
         ))}
       </div>
       <p class="quiet">
-        {plural(changes, 'leader change')} in this time. Of the requests, half take no longer than p50, and 99 of 100 no longer than p99. Only the member that
-        leads commits and syncs. The server keeps the hour in memory: it begins anew when the server does.
+        {plural(changes, 'leader change')} in this period. p50 is the median latency, and p99 is the 99th percentile. Only the leader
+        commits and syncs. The history is kept in memory and is lost when the server restarts.
       </p>
     </>
   );

@@ -43,7 +43,7 @@ export function ClusterView() {
   return (
     <div class="page">
       <PageHead title="Cluster" onRefresh={reload}>
-        <a href={link('charts')}>Charts of the last hour</a>
+        <a href={link('charts')}>Charts for the last hour</a>
         <GrainDashboard />
       </PageHead>
       <Failure error={error} />
@@ -78,8 +78,8 @@ function Alarms({ alarms, onDisarmed }: { alarms: Alarm[]; onDisarmed: () => voi
     <>
       {alarms.map((alarm) => (
         <p key={`${alarm.memberID} ${alarm.alarm}`} class="failure" role="alert">
-          Alarm {alarm.alarm} of member {memberName(alarm.memberID)}:{' '}
-          {alarm.alarm === 'NOSPACE' ? 'only what takes no space is written.' : 'its data differs from that of the others.'}{' '}
+          Alarm {alarm.alarm} on member {memberName(alarm.memberID)}:{' '}
+          {alarm.alarm === 'NOSPACE' ? 'writes that need more space are rejected.' : 'its data differs from that of the other members.'}{' '}
           {!readOnly && (
             <button type="button" class="small" onClick={() => setDisarmed(alarm)}>
               Disarm
@@ -93,10 +93,10 @@ function Alarms({ alarms, onDisarmed }: { alarms: Alarm[]; onDisarmed: () => voi
           action="Disarm"
           onClose={() => setDisarmed(null)}
           onConfirm={() =>
-            perform('/v3/maintenance/alarm', { action: 'DEACTIVATE', memberID: disarmed.memberID, alarm: disarmed.alarm }, 'Disarmed', onDisarmed)
+            perform('/v3/maintenance/alarm', { action: 'DEACTIVATE', memberID: disarmed.memberID, alarm: disarmed.alarm }, 'Alarm disarmed', onDisarmed)
           }
         >
-          Writes are taken again. The alarm comes back if its cause is still there.
+          Writes will be accepted again. The alarm is raised again if its cause persists.
         </Confirm>
       )}
     </>
@@ -122,10 +122,10 @@ function Members({ members, status, onMoved }: MembersProps) {
           <thead>
             <tr>
               <th scope="col">Member</th>
-              <th scope="col">Id</th>
+              <th scope="col">ID</th>
               <th scope="col">Role</th>
-              <th scope="col">For clients</th>
-              <th scope="col">For members</th>
+              <th scope="col">Client URLs</th>
+              <th scope="col">Peer URLs</th>
               {canMove && (
                 <th scope="col">
                   <span class="unseen">Move leadership</span>
@@ -149,7 +149,7 @@ function Members({ members, status, onMoved }: MembersProps) {
                   <td>
                     {member.ID !== here && !member.isLearner && (
                       <button type="button" class="small" onClick={() => setNext(member)}>
-                        Have it lead
+                        Make leader
                       </button>
                     )}
                   </td>
@@ -159,15 +159,15 @@ function Members({ members, status, onMoved }: MembersProps) {
           </tbody>
         </table>
       </div>
-      {!readOnly && members.length > 1 && status.leader !== here && <p class="quiet">Leadership is moved from the console of the member that leads.</p>}
+      {!readOnly && members.length > 1 && status.leader !== here && <p class="quiet">To move leadership, open the leader's console.</p>}
       {next && (
         <Confirm
-          title={`Have ${next.name} lead?`}
+          title={`Move leadership to ${next.name}?`}
           action="Move leadership"
           onClose={() => setNext(null)}
-          onConfirm={() => perform('/v3/maintenance/transfer-leadership', { targetID: next.ID }, 'Leadership has moved', onMoved)}
+          onConfirm={() => perform('/v3/maintenance/transfer-leadership', { targetID: next.ID }, 'Leadership moved', onMoved)}
         >
-          Writes wait for a moment, until it leads.
+          Writes pause briefly until the new leader takes over.
         </Confirm>
       )}
     </section>
@@ -182,19 +182,19 @@ function ThisServer({ status }: { status: Status }) {
   const applied = BigInt(status.raftAppliedIndex ?? '0');
   const { version } = useStore(settings);
   const facts: [string, string][] = [
-    ['Version', `Granary ${version}, as etcd ${status.version}`],
+    ['Version', `Granary ${version}, compatible with etcd ${status.version}`],
     ['Revision', number(status.header.revision)],
     ['Term', status.raftTerm ?? '0'],
     ['Index', number(String(index))],
     ['Applied index', number(String(applied))],
-    ['Behind by', number(String(index - applied))],
+    ['Apply lag', number(String(index - applied))],
     ['Database', `${bytes(size)}, ${bytes(inUse)} in use`],
-    ['Quota', quota > 0 ? `${bytes(quota)}, ${((size / quota) * 100).toFixed(1)} % taken` : 'none'],
+    ['Quota', quota > 0 ? `${bytes(quota)}, ${((size / quota) * 100).toFixed(1)} % used` : 'none'],
   ];
   return (
     <section aria-labelledby="here">
       <h3 id="here">This server</h3>
-      <p class="quiet">The figures are of the server that this page came from. Each of the others has a console of its own.</p>
+      <p class="quiet">These statistics describe the server that serves this page. Each member has its own console.</p>
       {status.errors?.map((text) => (
         <p key={text} class="failure">
           {text}
@@ -208,7 +208,7 @@ function ThisServer({ status }: { status: Status }) {
           </div>
         ))}
       </dl>
-      {quota > 0 && <meter class="quota" min={0} max={quota} low={quota * 0.8} high={quota * 0.95} optimum={0} value={size} aria-label="Database size of the quota" />}
+      {quota > 0 && <meter class="quota" min={0} max={quota} low={quota * 0.8} high={quota * 0.95} optimum={0} value={size} aria-label="Quota usage" />}
     </section>
   );
 }

@@ -15,7 +15,7 @@ export function Ranges() {
   return (
     <section aria-labelledby="ranges">
       <h3 id="ranges">Ranges</h3>
-      <p class="quiet">Each range of keys has a grain that decides its writes. What they have to do is what clients ask of this server.</p>
+      <p class="quiet">Each key range has a grain that evaluates its writes. The rates count the requests that clients send to this server.</p>
       <Failure error={error} />
       {value && (
         <div class="scrolled" tabIndex={0} role="group" aria-labelledby="ranges">
@@ -38,5 +38,5 @@ export function Ranges() {
 
 function Bounds({ range, next }: { range: RangeLoad; next: RangeLoad | undefined }) {
   const [first, end] = [range.start, next?.start].map((key) => key && <bdi>{show(fromBase64(key))}</bdi>);
-  return <span class="bounds">{first && end ? <>{first} up to {end}</> : first ? <>from {first} on</> : end ? <>before {end}</> : 'all keys'}</span>;
+  return <span class="bounds">{first && end ? <>{first} up to {end}</> : first ? <>from {first} onward</> : end ? <>before {end}</> : 'all keys'}</span>;
 }

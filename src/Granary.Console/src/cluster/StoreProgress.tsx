@@ -14,12 +14,12 @@ export function StoreProgress() {
   useSeconds();
   return (
     <div class="bar" data-testid="progress">
-      <progress aria-label="Work on the store" />
+      <progress aria-label="Maintenance in progress" />
       <span>{duration((performance.now() - begun) / 1000)}</span>
       {value && (
         <span>
           {bytes(value.now.dbSize ?? 0)} on disk, {bytes(value.now.dbSizeInUse ?? 0)} in use
-          {value.now.dbSize !== value.first.dbSize && `; ${bytes(value.first.dbSize ?? 0)} on disk at first`}
+          {value.now.dbSize !== value.first.dbSize && `; ${bytes(value.first.dbSize ?? 0)} on disk at the start`}
         </span>
       )}
     </div>

@@ -13,7 +13,7 @@ export function Upkeep({ revision, onDone }: { revision: string; onDone: () => v
   const { readOnly } = useStore(settings);
   return (
     <section aria-labelledby="upkeep">
-      <h3 id="upkeep">Upkeep</h3>
+      <h3 id="upkeep">Maintenance</h3>
       <div class="cards">
         <SnapshotCard revision={revision} />
         {!readOnly && <CompactionCard revision={revision} onDone={onDone} />}
@@ -28,18 +28,18 @@ function SnapshotCard({ revision }: { revision: string }) {
   const { run, isBusy, error } = useAction(async () => {
     setSaved(0);
     await saveSnapshot(`granary-${revision}.db`, setSaved);
-    announce('The snapshot is saved');
+    announce('Snapshot saved');
   });
   return (
     <div class="card">
       <h4>Snapshot</h4>
-      <p>All keys with their history, in one file that Granary and etcd restore.</p>
+      <p>Saves all keys and their history to a file that Granary and etcd can restore.</p>
       <button type="button" disabled={isBusy} onClick={run}>
         {isBusy ? 'Saving…' : 'Download'}
       </button>
       {saved !== null && (
         <p class="quiet" role="status">
-          {bytes(saved)} {isBusy ? 'so far' : error ? 'came' : 'saved'}
+          {bytes(saved)} {isBusy ? 'so far' : error ? 'received' : 'saved'}
         </p>
       )}
       {isBusy && <progress aria-label="Snapshot" />}
@@ -55,27 +55,27 @@ function CompactionCard({ revision, onDone }: { revision: string; onDone: () => 
   return (
     <div class="card">
       <h4>Compaction</h4>
-      <p>Forgets the history before a revision.</p>
+      <p>Discards the history before a revision.</p>
       <label class="pair">
         <span>Revision</span>
         <input class="revision" inputMode="numeric" value={written} onInput={(event) => setWritten(event.currentTarget.value)} />
       </label>
       <label class="check">
-        <input type="checkbox" checked={isPhysical} onChange={(event) => setPhysical(event.currentTarget.checked)} /> wait until its space is free
+        <input type="checkbox" checked={isPhysical} onChange={(event) => setPhysical(event.currentTarget.checked)} /> Wait until the compacted data is removed
       </label>
       <button type="button" disabled={!/^[1-9][0-9]*$/.test(written)} onClick={() => setAsking(true)}>
         Compact
       </button>
       {isAsking && (
         <Confirm
-          title={`Compact revision ${written}?`}
+          title={`Compact to revision ${written}?`}
           action="Compact"
           progress={<StoreProgress />}
           onClose={() => setAsking(false)}
           onConfirm={() => perform('/v3/kv/compaction', { revision: written, physical: isPhysical }, 'Compacted', onDone)}
         >
-          No revision before {written} can be read any more, and no watch can begin there.{' '}
-          {isPhysical ? 'The work goes on if this dialog is closed.' : 'Its space becomes free some time later: the charts show it.'}
+          Revisions before {written} will no longer be available to reads and watches.{' '}
+          {isPhysical ? 'The operation continues if you close this dialog.' : 'Space is reclaimed in the background; see the Charts view.'}
         </Confirm>
       )}
     </div>
@@ -87,7 +87,7 @@ function DefragmentCard({ onDone }: { onDone: () => void }) {
   return (
     <div class="card">
       <h4>Defragmentation</h4>
-      <p>Gives the space of what is gone back to the disk, beside reads and writes.</p>
+      <p>Releases the disk space of deleted data, without blocking reads and writes.</p>
       <button type="button" onClick={() => setAsking(true)}>
         Defragment
       </button>
@@ -99,7 +99,7 @@ function DefragmentCard({ onDone }: { onDone: () => void }) {
           onClose={() => setAsking(false)}
           onConfirm={() => perform('/v3/maintenance/defragment', {}, 'Defragmented', onDone)}
         >
-          All of its data is written anew. That takes time, and room on the disk for as long. The work goes on if this dialog is closed.
+          All data on this server is rewritten, which takes time and needs temporary disk space. The operation continues if you close this dialog.
         </Confirm>
       )}
     </div>

@@ -27,7 +27,7 @@ export async function saveSnapshot(name: string, onProgress: (bytes: number) => 
     for await (const line of linesOf(answer.body!)) {
       const { result, error } = JSON.parse(line) as Chunk;
       if (error || !result) {
-        throw noted(new ApiError(error?.message ?? 'The snapshot broke off.', error?.code ?? 2), shown);
+        throw noted(new ApiError(error?.message ?? 'The snapshot download failed.', error?.code ?? 2), shown);
       }
       const blob = toArray(fromBase64(result.blob));
       left = BigInt(result.remaining_bytes ?? '0');
@@ -36,7 +36,7 @@ export async function saveSnapshot(name: string, onProgress: (bytes: number) => 
       onProgress(bytes);
     }
     if (left !== 0n) {
-      throw new Error('The snapshot broke off before its end. Nothing was saved.');
+      throw new Error('The snapshot download was interrupted. Nothing was saved.');
     }
   } catch (error) {
     await writer?.abort();

@@ -10,7 +10,7 @@ const spacedHex = (bytes: Bytes): string => toHex(bytes).replace(/.{64}/g, '$&\n
 function bytesOf(written: string, isHex: boolean): Bytes {
   const bytes = isHex ? fromHex(written) : fromText(written);
   if (bytes === null) {
-    throw new Error('These are not pairs of hex digits.');
+    throw new Error('The value must consist of pairs of hex digits.');
   }
   return bytes;
 }
@@ -53,7 +53,7 @@ export function EditDialog({ pair, onClose, onWritten }: EditDialogProps) {
     <Dialog title={<>Edit <bdi>{show(pair.key)}</bdi></>} onClose={onClose} isWide isWritten={written.text !== writtenOf(pair.value).text}>
       {theirs !== undefined && <Faster theirs={theirs} />}
       <label class="field">
-        <span>{written.isHex ? 'Value, in hex' : 'Value'}</span>
+        <span>{written.isHex ? 'Value (hex)' : 'Value'}</span>
         <textarea
           rows={14}
           spellcheck={false}
@@ -67,7 +67,7 @@ export function EditDialog({ pair, onClose, onWritten }: EditDialogProps) {
       <footer>
         {theirs && (
           <button type="button" onClick={() => setWritten(writtenOf(theirs.value))}>
-            Take theirs
+            Use current value
           </button>
         )}
         <span class="spread" />
@@ -75,7 +75,7 @@ export function EditDialog({ pair, onClose, onWritten }: EditDialogProps) {
           {isBusy ? 'Close' : 'Cancel'}
         </button>
         <button type="button" class="primary" disabled={isBusy} onClick={run}>
-          {theirs === undefined ? 'Save' : 'Save mine over it'}
+          {theirs === undefined ? 'Save' : 'Overwrite'}
         </button>
       </footer>
     </Dialog>
@@ -86,10 +86,10 @@ function Faster({ theirs }: { theirs: KeyValue | null }) {
   return (
     <div class="failure" role="alert">
       {theirs === null ? (
-        <p>Somebody was faster: the key was deleted. Nothing was saved, and your value is still here.</p>
+        <p>Conflict: another client deleted the key. Your edit was not saved, and remains in the editor.</p>
       ) : (
         <>
-          <p>Somebody was faster: the key was changed at revision {theirs.modRevision}. Nothing was saved, and your value is still here. This is theirs:</p>
+          <p>Conflict: another client changed the key at revision {theirs.modRevision}. Your edit was not saved, and remains in the editor. The current value is:</p>
           <pre class="value">{(toText(theirs.value) ?? hexDump(theirs.value.slice(0, 4096))).slice(0, 4096)}</pre>
         </>
       )}
@@ -109,18 +109,18 @@ export function CreateDialog({ prefix, onClose, onCreated }: CreateDialogProps) 
   const { run, isBusy, error } = useAction(async () => {
     const key = parse(name);
     if (key === '') {
-      throw new Error('A key has a name.');
+      throw new Error('The key must not be empty.');
     }
     const outcome = await putIfUnchanged(key, fromText(value), '0');
     if (!outcome.isDone) {
-      throw new Error('There is such a key already. Nothing was written.');
+      throw new Error('The key already exists. Nothing was written.');
     }
-    announce('Created');
+    announce('Key created');
   }, () => onCreated(parse(name)));
   return (
     <Dialog title="New key" onClose={onClose} isWide isWritten={value !== ''}>
       <label class="field">
-        <span>Key (\xNN stands for any byte)</span>
+        <span>Key (use \xNN for arbitrary bytes)</span>
         <input dir="auto" value={name} spellcheck={false} autocomplete="off" onInput={(event) => setName(event.currentTarget.value)} />
       </label>
       <label class="field">

@@ -24,18 +24,18 @@ async function walk(from: KeyValue, signal: AbortSignal): Promise<{ older: KeyVa
   let last = from;
   while (older.length < page) {
     if (last.version === '1') {
-      return { older, end: `It was created at revision ${last.createRevision}.` };
+      return { older, end: `The key was created at revision ${last.createRevision}.` };
     }
     try {
       const { pair } = await get(last.key, String(BigInt(last.modRevision) - 1n), signal);
       if (!pair) {
-        return { older, end: 'There is nothing before.' };
+        return { older, end: 'There are no earlier versions.' };
       }
       older.push(pair);
       last = pair;
     } catch (error) {
       if (error instanceof ApiError && error.isCompacted) {
-        return { older, end: 'What was before has been compacted.' };
+        return { older, end: 'Earlier versions have been compacted.' };
       }
       throw error;
     }
@@ -61,7 +61,7 @@ export function HistoryPane({ newest, onRevision }: { newest: KeyValue; onRevisi
   const before = versions[against ?? shown + 1];
   return (
     <div class="history">
-      <ol class="versions" aria-label="Versions, the newest first">
+      <ol class="versions" aria-label="Versions, newest first">
         {versions.map((version, index) => (
           <li key={version.modRevision}>
             <button type="button" aria-pressed={index === shown} onClick={() => setShown(index)}>
@@ -84,9 +84,9 @@ export function HistoryPane({ newest, onRevision }: { newest: KeyValue; onRevisi
         <Failure error={error} />
         <div class="bar">
           <label class="pair">
-            <span>Compared with</span>
+            <span>Compare with</span>
             <select value={against ?? ''} onChange={(event) => setAgainst(event.currentTarget.value === '' ? null : Number(event.currentTarget.value))}>
-              <option value="">the one before</option>
+              <option value="">previous version</option>
               {versions.map((version, index) => (
                 <option key={version.modRevision} value={index}>
                   revision {version.modRevision}
@@ -95,7 +95,7 @@ export function HistoryPane({ newest, onRevision }: { newest: KeyValue; onRevisi
             </select>
           </label>
           <button type="button" class="small" onClick={() => onRevision(after.modRevision)}>
-            See the tree as of {after.modRevision}
+            View the tree at revision {after.modRevision}
           </button>
         </div>
         <Changes before={before?.value ?? null} after={after.value} />
@@ -111,20 +111,20 @@ export function Changes({ before, after }: { before: Bytes | null; after: Bytes 
   return (
     <>
       {before === after ? (
-        <p class="quiet">Both are the same.</p>
+        <p class="quiet">The values are identical.</p>
       ) : (
-        <pre class="value diff" dir="auto" tabIndex={0} aria-label="What changed">
+        <pre class="value diff" dir="auto" tabIndex={0} aria-label="Differences">
           {lines.slice(0, mostLines).map((line, index) =>
             line.kind === 'left out' ? (
-              <span key={index} class="left-out">{`… ${plural(line.count, 'line')} the same\n`}</span>
+              <span key={index} class="left-out">{`… ${plural(line.count, 'unchanged line')}\n`}</span>
             ) : (
               <span key={index} class={line.kind}>{`${line.kind === 'gone' ? '−' : line.kind === 'new' ? '+' : ' '} ${line.text}\n`}</span>
             ),
           )}
         </pre>
       )}
-      {lines.length > mostLines && <p class="notice">The first {mostLines} lines of the difference are shown.</p>}
-      {isCapped && <p class="notice">The first {bytes(mostCompared)} of each are compared.</p>}
+      {lines.length > mostLines && <p class="notice">Showing the first {mostLines} lines of the diff.</p>}
+      {isCapped && <p class="notice">Only the first {bytes(mostCompared)} of each value are compared.</p>}
     </>
   );
 }

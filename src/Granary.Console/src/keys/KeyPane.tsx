@@ -48,19 +48,19 @@ export function KeyPane({ name, revision, onRevision, onClose, onWritten }: KeyP
       </header>
       {revision !== null && (
         <p class="notice">
-          This is the key as of revision {revision}.{' '}
+          Showing the key at revision {revision}.{' '}
           <button type="button" class="small" onClick={() => onRevision(null)}>
-            Back to now
+            Show latest
           </button>
         </p>
       )}
-      {error && <Failure error={error instanceof ApiError && error.isCompacted ? new Error(`Revision ${revision} has been compacted: what was then is not known any more.`) : error} />}
-      {value && !pair && <p class="empty">There is no such key {revision === null ? 'now' : 'at this revision'}.</p>}
+      {error && <Failure error={error instanceof ApiError && error.isCompacted ? new Error(`Revision ${revision} has been compacted and is no longer available.`) : error} />}
+      {value && !pair && <p class="empty">The key does not exist {revision === null ? 'at the latest revision' : 'at this revision'}.</p>}
       {pair && (
         <>
           <Facts pair={pair} onRevision={onRevision} />
           <div class="bar">
-            <div role="tablist" aria-label="What is shown" class="tabs">
+            <div role="tablist" aria-label="Key details" class="tabs">
               {(['value', 'history'] as const).map((one) => (
                 <button key={one} type="button" role="tab" id={`tab-${one}`} aria-selected={tab === one} aria-controls="key-panel" onClick={() => setTab(one)}>
                   {one === 'value' ? 'Value' : 'History'}
@@ -100,13 +100,13 @@ export function KeyPane({ name, revision, onRevision, onClose, onWritten }: KeyP
           onConfirm={async () => {
             const outcome = await deleteIfUnchanged(name, dialog.pair.modRevision);
             if (!outcome.isDone && outcome.theirs) {
-              throw new Error(`Somebody was faster: the key was changed at revision ${outcome.theirs.modRevision}. Nothing was deleted. Close this and look at the new value.`);
+              throw new Error(`Conflict: another client changed the key at revision ${outcome.theirs.modRevision}. Nothing was deleted. Close this dialog to review the new value.`);
             }
-            announce('Deleted');
+            announce('Key deleted');
             written();
           }}
         >
-          <bdi>{show(name)}</bdi> is deleted if it is still of revision {dialog.pair.modRevision}.
+          <bdi>{show(name)}</bdi> will be deleted unless it has changed since revision {dialog.pair.modRevision}.
         </Confirm>
       )}
     </article>
@@ -119,7 +119,7 @@ function Facts({ pair, onRevision }: { pair: KeyValue; onRevision: (revision: st
       <div>
         <dt>Modified at</dt>
         <dd>
-          <button type="button" class="linklike" title="See the tree as of this revision" onClick={() => onRevision(pair.modRevision)}>
+          <button type="button" class="linklike" title="View the tree at this revision" onClick={() => onRevision(pair.modRevision)}>
             {pair.modRevision}
           </button>
         </dd>
@@ -127,7 +127,7 @@ function Facts({ pair, onRevision }: { pair: KeyValue; onRevision: (revision: st
       <div>
         <dt>Created at</dt>
         <dd>
-          <button type="button" class="linklike" title="See the tree as of this revision" onClick={() => onRevision(pair.createRevision)}>
+          <button type="button" class="linklike" title="View the tree at this revision" onClick={() => onRevision(pair.createRevision)}>
             {pair.createRevision}
           </button>
         </dd>
@@ -154,7 +154,7 @@ function LeaseFact({ id }: { id: string }) {
   return (
     <>
       <a href={link('leases', { id: leaseName(id) })}>{leaseName(id)}</a>
-      {value && (value.remaining < 0 ? ', gone' : `, ${duration(secondsLeft(value))} of ${duration(value.granted)} left`)}
+      {value && (value.remaining < 0 ? ', expired or revoked' : `, ${duration(secondsLeft(value))} of ${duration(value.granted)} left`)}
     </>
   );
 }
@@ -163,13 +163,13 @@ function CopyDialog({ pair, onClose }: { pair: KeyValue; onClose: () => void }) 
   const isSignedIn = session.value.user !== null;
   return (
     <Dialog title="Copy as a command" onClose={onClose} isWide>
-      {isSignedIn && <p>The token of this page stays here: give the command your own.</p>}
+      {isSignedIn && <p>The commands do not include the token of this session. Supply your own credentials.</p>}
       <ul class="commands">
         {commandsOf(pair.key, pair.value, isSignedIn).map(({ name, line }) => (
           <li key={name}>
             <strong>{name}</strong>
             {line === null ? (
-              <span class="quiet">The key has a NUL, which no argument of a program can have.</span>
+              <span class="quiet">The key contains a NUL byte, which a command-line argument cannot contain.</span>
             ) : (
               <>
                 <code dir="ltr">{line.length > 2000 ? `${line.slice(0, 2000)}…` : line}</code>

@@ -31,7 +31,7 @@ export function KeysView({ params }: { params: URLSearchParams }) {
     const wanted = parse(written);
     const isKey = wanted !== '' && (await get(wanted, revision).then((found) => found.pair !== null, () => false));
     change(isKey ? { key: show(wanted), prefix: show(parentOf(wanted, separator)) } : { key: null, prefix: show(wanted) });
-    announce(isKey ? 'The key is shown' : 'Keys with this prefix are shown');
+    announce(isKey ? 'Showing the key' : 'Showing keys with this prefix');
   };
 
   return (
@@ -51,7 +51,7 @@ export function KeysView({ params }: { params: URLSearchParams }) {
           </span>
         </div>
         <div class="bar">
-          <span class="quiet">{tree?.revision ? `as of revision ${tree.revision}` : 'asking…'}</span>
+          <span class="quiet">{tree?.revision ? `as of revision ${tree.revision}` : 'Loading…'}</span>
           <span class="spread" />
           <button type="button" class="small" onClick={() => setAsked(asked + 1)}>
             Refresh
@@ -67,7 +67,7 @@ export function KeysView({ params }: { params: URLSearchParams }) {
       </section>
       <section class="main" aria-label="Key">
         {key === null ? (
-          <p class="empty">Choose a key in the tree, or press / and write one.</p>
+          <p class="empty">Select a key in the tree, or press / to enter one.</p>
         ) : (
           <KeyPane
             key={key}
@@ -190,7 +190,7 @@ function Toolbar({ prefix, separator, revision, onJump, onChange }: ToolbarProps
           class="revision"
           inputMode="numeric"
           pattern="[0-9]*"
-          placeholder="newest"
+          placeholder="latest"
           value={revision ?? ''}
           onChange={(event) => onChange({ rev: /^[1-9][0-9]{0,18}$/.test(event.currentTarget.value) ? event.currentTarget.value : null })}
         />

@@ -47,7 +47,7 @@ export function TreePane({ tree, selected, onSelect }: TreePaneProps) {
         tree.shut(row.key);
       } else {
         await tree.open(row.key);
-        announce(`${show(row.label)} is open`);
+        announce(`${show(row.label)} expanded`);
       }
     } else if (row?.kind === 'more') {
       const before = active;

@@ -35,7 +35,7 @@ export function ValueView({ value }: { value: Bytes }) {
   const form = chosen ?? forms[0]!;
   return (
     <>
-      <div class="bar forms" role="group" aria-label="Form of the value">
+      <div class="bar forms" role="group" aria-label="Value format">
         {forms.map((one) => (
           <button key={one} type="button" class="small" aria-pressed={one === form} onClick={() => setChosen(one)}>
             {one}
@@ -57,7 +57,7 @@ export function ValueView({ value }: { value: Bytes }) {
           <pre class="value hex" dir="ltr" tabIndex={0} aria-label="Value in hex">
             {hexDump(value.slice(0, mostHex))}
           </pre>
-          {value.length > mostHex && <p class="notice">These are the first {sizeOf(mostHex)} of {sizeOf(value.length)}.</p>}
+          {value.length > mostHex && <p class="notice">Showing the first {sizeOf(mostHex)} of {sizeOf(value.length)}.</p>}
         </>
       )}
     </>
@@ -70,7 +70,7 @@ function Capped({ text, most }: { text: string; most: number }) {
       <pre class="value" dir="auto" tabIndex={0} aria-label="Value as text">
         {text.slice(0, most)}
       </pre>
-      {text.length > most && <p class="notice">These are the first {most.toLocaleString('en')} of {text.length.toLocaleString('en')} characters.</p>}
+      {text.length > most && <p class="notice">Showing the first {most.toLocaleString('en')} of {text.length.toLocaleString('en')} characters.</p>}
     </>
   );
 }
@@ -100,7 +100,7 @@ function JsonNode({ name, value, isOpen }: { name?: string; value: Json; isOpen?
           {children.slice(0, mostChildren).map(([inner, one]) => (
             <JsonNode key={inner} name={inner} value={one} />
           ))}
-          {children.length > mostChildren && <div class="notice">These are the first {mostChildren} of {children.length}. The form Text has more.</div>}
+          {children.length > mostChildren && <div class="notice">Showing the first {mostChildren} of {children.length}. Select the Text format to see more.</div>}
         </>
       )}
     />
@@ -137,7 +137,7 @@ function Kubernetes({ object }: { object: KubernetesObject }) {
           </div>
         )}
       </dl>
-      <p class="quiet">Fields by number: the page does not know their names, and guesses whether bytes are text or a message.</p>
+      <p class="quiet">Fields are shown by number because the schema is unknown. Whether a field is text or a nested message is inferred.</p>
       {object.fields === null ? <pre class="value hex">{hexDump(object.raw.slice(0, mostHex))}</pre> : <Fields fields={object.fields} />}
     </div>
   );

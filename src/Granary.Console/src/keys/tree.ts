@@ -223,7 +223,7 @@ export class Tree {
 }
 
 const wordsOf = (error: Error): string =>
-  error instanceof ApiError && error.isCompacted ? 'This revision has been compacted.' : error instanceof ApiError && error.isDenied ? 'You may not read this.' : error.message;
+  error instanceof ApiError && error.isCompacted ? 'This revision has been compacted.' : error instanceof ApiError && error.isDenied ? 'Permission denied.' : error.message;
 
 export const parentOf = (key: Bytes, separator: Bytes): Bytes => {
   const at = separator === '' ? -1 : key.lastIndexOf(separator, key.length - separator.length - 1);

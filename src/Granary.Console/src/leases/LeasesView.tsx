@@ -36,8 +36,8 @@ export function LeasesView({ params }: { params: URLSearchParams }) {
             <thead>
               <tr>
                 <th scope="col">Lease</th>
-                <th scope="col">Left</th>
-                <th scope="col">Granted</th>
+                <th scope="col">Remaining</th>
+                <th scope="col">Granted TTL</th>
                 <th scope="col">Keys</th>
                 {!readOnly && (
                   <th scope="col">
@@ -64,9 +64,9 @@ export function LeasesView({ params }: { params: URLSearchParams }) {
           title={`Revoke lease ${leaseName(revoked.id)}?`}
           action="Revoke"
           onClose={() => setRevoked(null)}
-          onConfirm={() => perform('/v3/lease/revoke', { ID: revoked.id }, 'Revoked', all.reload)}
+          onConfirm={() => perform('/v3/lease/revoke', { ID: revoked.id }, 'Lease revoked', all.reload)}
         >
-          It ends now, and {plural(revoked.keys.length, 'key')} that {revoked.keys.length === 1 ? 'has' : 'have'} it {revoked.keys.length === 1 ? 'is' : 'are'} deleted.
+          The lease will be revoked immediately, and {plural(revoked.keys.length, 'attached key')} will be deleted.
         </Confirm>
       )}
     </div>
@@ -94,7 +94,7 @@ function LeaseRow({ id, list, isWanted, onRevoke }: LeaseRowProps) {
       {value === null ? (
         <td colSpan={3}>{error ? error.message : '…'}</td>
       ) : value.remaining < 0 ? (
-        <td colSpan={3}>gone</td>
+        <td colSpan={3}>expired or revoked</td>
       ) : (
         <>
           <td>
@@ -129,7 +129,7 @@ export function TimeLeft({ lease }: { lease: Lease }) {
   const left = Math.max(0, secondsLeft(lease));
   return (
     <span class="time-left">
-      <progress max={lease.granted} value={left} aria-label="Time left" /> {duration(left)}
+      <progress max={lease.granted} value={left} aria-label="Time remaining" /> {duration(left)}
     </span>
   );
 }

@@ -27,7 +27,7 @@ export function LocksView({ params }: { params: URLSearchParams }) {
         <h2>Locks and elections</h2>
         <label class="pair grow">
           <span>Name</span>
-          <input id="search" key={name} name="name" dir="auto" defaultValue={name} placeholder="of the lock or the election" spellcheck={false} autocomplete="off" />
+          <input id="search" key={name} name="name" dir="auto" defaultValue={name} placeholder="lock or election name" spellcheck={false} autocomplete="off" />
         </label>
         <button type="submit">Show</button>
         <button type="button" disabled={name === ''} onClick={reload}>
@@ -35,8 +35,8 @@ export function LocksView({ params }: { params: URLSearchParams }) {
         </button>
       </form>
       <Failure error={error} />
-      {name === '' && <p class="empty">Write the name that clients lock, or campaign for. Its keys are below it, each with a lease.</p>}
-      {value && value.pairs.length === 0 && <p class="empty">Nobody holds it, and nobody waits.</p>}
+      {name === '' && <p class="empty">Enter the name of a lock or an election. Each holder and waiter has a leased key under that prefix.</p>}
+      {value && value.pairs.length === 0 && <p class="empty">There is no holder, and there are no waiters.</p>}
       {value && value.pairs.length > 0 && (
         <>
           <ol class="queue">
@@ -44,8 +44,8 @@ export function LocksView({ params }: { params: URLSearchParams }) {
               <Waiter key={pair.key} pair={pair} list={value} position={index} />
             ))}
           </ol>
-          {value.more && <p class="notice">These are the first {most} of {number(value.count)}.</p>}
-          <p class="quiet">As of revision {value.revision}: {plural(value.count - 1, 'waits', 'wait')}.</p>
+          {value.more && <p class="notice">Showing the first {most} of {number(value.count)}.</p>}
+          <p class="quiet">As of revision {value.revision}: {plural(value.count - 1, 'waiter')}.</p>
         </>
       )}
     </div>
@@ -57,18 +57,18 @@ function Waiter({ pair, list, position }: { pair: KeyValue; list: unknown; posit
   useSeconds();
   return (
     <li class={position === 0 ? 'holder' : ''}>
-      <strong>{position === 0 ? 'holds it' : `waits, ${position}.`}</strong>
+      <strong>{position === 0 ? 'holder' : `waiter ${position}`}</strong>
       <a href={link('keys', { key: show(pair.key) })}>
         <bdi>{show(pair.key)}</bdi>
       </a>
       {pair.value !== '' && <bdi class="glimpse">{(toText(pair.value) ?? show(pair.value)).slice(0, 200)}</bdi>}
       <span class="quiet">since revision {pair.createRevision}</span>
       {pair.lease === '0' ? (
-        <span class="quiet">without a lease</span>
+        <span class="quiet">no lease</span>
       ) : (
         <a href={link('leases', { id: leaseName(pair.lease) })}>lease {leaseName(pair.lease)}</a>
       )}
-      {value && (value.remaining < 0 ? <span>its lease is gone</span> : <TimeLeft lease={value} />)}
+      {value && (value.remaining < 0 ? <span>lease expired or revoked</span> : <TimeLeft lease={value} />)}
     </li>
   );
 }

@@ -56,11 +56,11 @@ export function LiveView({ params }: { params: URLSearchParams }) {
         </form>
         <div class="toolbar">
           <label class="pair grow">
-            <span>Key has</span>
+            <span>Key contains</span>
             <input dir="auto" value={filter} spellcheck={false} onInput={(event) => setFilter(event.currentTarget.value)} />
           </label>
           <label class="pair">
-            <span>Kind</span>
+            <span>Event type</span>
             <select value={kind} onChange={(event) => setKind(event.currentTarget.value)}>
               <option value="">all</option>
               <option value="put">puts</option>
@@ -68,7 +68,7 @@ export function LiveView({ params }: { params: URLSearchParams }) {
             </select>
           </label>
           <button type="button" aria-pressed={isPaused} onClick={() => setPaused(!isPaused)}>
-            {isPaused ? 'Go on' : 'Pause'}
+            {isPaused ? 'Resume' : 'Pause'}
           </button>
           <button
             type="button"
@@ -84,11 +84,11 @@ export function LiveView({ params }: { params: URLSearchParams }) {
           <span data-testid="state">{isPaused ? `paused, ${number(flow.total - (all[0]?.id ?? 0))} more` : state}</span>
           <span class="spread" />
           <span data-testid="rate">{number(flow.rate)} events/s</span>
-          <span data-testid="total">{number(flow.total)} in all</span>
+          <span data-testid="total">{number(flow.total)} total</span>
         </p>
-        {flow.compacted !== null && <p class="notice">Changes were missed: what was before revision {flow.compacted} has been compacted.</p>}
+        {flow.compacted !== null && <p class="notice">Changes were missed: the history before revision {flow.compacted} has been compacted.</p>}
         <Failure error={error} />
-        <div ref={element} class="tree flow" role="grid" aria-label="Changes, the newest first" aria-rowcount={rows.length} tabIndex={0}>
+        <div ref={element} class="tree flow" role="grid" aria-label="Changes, newest first" aria-rowcount={rows.length} tabIndex={0}>
           <Rows count={rows.length}>
             {rows.slice(seen.first, seen.last).map((change, offset) => (
               <div
@@ -120,7 +120,7 @@ export function LiveView({ params }: { params: URLSearchParams }) {
       </section>
       <section class="main" aria-label="Change">
         {selected === null ? (
-          <p class="empty">Choose a change to see what was before and after.</p>
+          <p class="empty">Select a change to compare the previous and the new value.</p>
         ) : (
           <article>
             <header class="bar">
@@ -136,7 +136,7 @@ export function LiveView({ params }: { params: URLSearchParams }) {
             </header>
             <p class="quiet">
               {{ delete: 'Deleted', put: 'Changed', create: 'Created' }[kindOf(selected)]} at revision {selected.revision}
-              {selected.before ? `, before that of revision ${selected.before.modRevision}` : kindOf(selected) !== 'create' && '. What was before has been compacted.'}
+              {selected.before ? `; previously modified at revision ${selected.before.modRevision}` : kindOf(selected) !== 'create' && '. The previous value has been compacted.'}
             </p>
             <Changes before={selected.before?.value ?? null} after={selected.after?.value ?? null} />
           </article>
@@ -230,7 +230,7 @@ function useFlow(prefix: Bytes, from: string | null): { flow: Flow; state: strin
         draw();
       },
       onFollowing: () => {
-        setState('following');
+        setState('watching');
         setError(null);
       },
       onCompacted: (revision) => {

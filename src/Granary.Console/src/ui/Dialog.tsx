@@ -21,7 +21,7 @@ export function Dialog({ title, children, onClose, isWide, isWritten }: DialogPr
   }, []);
   const leave = (event: Event): void => {
     event.preventDefault();
-    if (!isWritten || confirm('Discard what you have written?')) {
+    if (!isWritten || confirm('Discard your changes?')) {
       onClose();
     }
   };

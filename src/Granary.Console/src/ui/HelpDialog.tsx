@@ -1,15 +1,15 @@
 import { Dialog } from './Dialog';
 
 const keys: [string, string][] = [
-  ['/', 'Write a key or a prefix to go to'],
-  ['?', 'This help'],
+  ['/', 'Go to a key or prefix'],
+  ['?', 'Show this help'],
   ['1 … 7', 'Keys, Live, Leases, Locks, Cluster, Charts, Access'],
-  ['↑ ↓', 'In the tree: the row before, the row behind'],
-  ['→', 'Open a folder, then go into it'],
-  ['←', 'Shut a folder, or go to the one around'],
-  ['← →', 'In the charts: the moment before, the moment behind'],
-  ['Home End', 'The first row, the last row'],
-  ['Enter', 'Show a key, open or shut a folder, load more'],
+  ['↑ ↓', 'In the tree: previous or next row'],
+  ['→', 'Expand a folder, or move to its first child'],
+  ['←', 'Collapse a folder, or move to its parent'],
+  ['← →', 'In the charts: previous or next sample'],
+  ['Home End', 'First or last row'],
+  ['Enter', 'Show a key, expand or collapse a folder, or load more'],
   ['Esc', 'Close a dialog'],
 ];
 
@@ -26,8 +26,8 @@ export function HelpDialog({ onClose }: { onClose: () => void }) {
           </div>
         ))}
       </dl>
-      <p>The address of each view can be shared: it has the prefix, the key and the revision behind #, which no server is sent.</p>
-      <p>In names, \xNN stands for a byte that cannot be seen.</p>
+      <p>You can share the URL of any view. The prefix, key and revision are in the fragment after #, which the browser does not send to a server.</p>
+      <p>In keys, \xNN represents a non-printable byte.</p>
     </Dialog>
   );
 }
