@@ -60,7 +60,7 @@ internal sealed class PostgresLogEngine(
         }
     }
 
-    public void Stop() => Interlocked.Exchange(ref _snapshots, null)?.Dispose();
+    public void Dispose() => Interlocked.Exchange(ref _snapshots, null)?.Dispose();
 
     public async ValueTask<byte[][]?> Read(long term, long after, CancellationToken cancellationToken)
     {

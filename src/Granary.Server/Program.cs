@@ -12,9 +12,4 @@ if (ProcessLimits.Shortage() is { } shortage)
 
 NativeHeap.Share();
 ProcessUmask.Restrict();
-if (CommandLine.Serves(args))
-{
-    SiloTypes.BeginLoading();
-}
-
 return await CommandLine.Run(args);

@@ -21,9 +21,6 @@ internal sealed class BatchCommitter(
     private const int ConflictsBeforeSingles = 3;
     private const int MaxConflicts = 100;
 
-    // The key-values of this many writes are being prefetched while one write is evaluated.
-    private const int PrefetchedWrites = 4;
-
     /// <summary>Commits or fails every write of a batch, and leaves the list empty. Large deletions go to their own queue instead.</summary>
     public async Task Commit(List<PendingWrite> batch)
     {
@@ -100,14 +97,9 @@ internal sealed class BatchCommitter(
             List<ActivityContext>? sampled = null;
             List<PendingWrite>? large = null;
             var max = conflicts < ConflictsBeforeSingles ? Math.Min(batch.Count, maxWrites) : 1;
-            var (count, prefetched) = (0, 0);
+            var count = 0;
             while (count < max && evaluation.ChangeCount < options.MaxBatchChanges && evaluation.SupersededBytes < options.MaxBatchBytes)
             {
-                for (; prefetched < Math.Min(count + PrefetchedWrites, max); prefetched++)
-                {
-                    ReplacedVersions.Prefetch(view, batch[prefetched].Request);
-                }
-
                 var write = batch[count++];
                 if (!write.TryEvaluate(evaluation))
                 {

@@ -146,7 +146,7 @@ internal sealed class KeyRangeReaderGrain(Replica replica, ScanSlots slots, KeyR
                             return null;
                         }
 
-                        if (reservation is { IsTaken: true, Pairs: { } keyValues })
+                        if (reservation is { IsTaken: true, EncodedKeyValues: { } keyValues })
                         {
                             evaluation.WriteTo(keyValues);
                         }

@@ -16,39 +16,26 @@ internal static class ReplacedVersions
     /// <summary>Loads from disk into memory. Call it on the caller's thread, before the write waits for its batch.</summary>
     public static void Preload(Replica replica, IMessage request)
     {
-        if (request is PutRequest or TxnRequest)
+        if (request is PutRequest put)
         {
             using var view = replica.View();
-            ForEach(request, view, static (view, key) => view.Preload(key));
+            Preload(view, put);
+        }
+        else if (request is TxnRequest { Success: var ops })
+        {
+            using var view = replica.View();
+            for (var i = 0; i < ops.Count; i++)
+            {
+                Preload(view, ops[i].RequestPut);
+            }
         }
     }
 
-    /// <summary>
-    /// Prefetches from memory into the CPU cache. The grain calls it right before the evaluation, because that cache holds little, and not
-    /// for long.
-    /// </summary>
-    public static void Prefetch(ReplicaView view, IMessage request) => ForEach(request, view, static (view, key) => view.Prefetch(key));
-
-    private static void ForEach(IMessage request, ReplicaView view, Action<ReplicaView, ByteString> bring)
+    private static void Preload(ReplicaView view, PutRequest? put)
     {
-        if (request is TxnRequest { Success: var ops })
+        if (put is { Value.Length: <= MaxValueBytes })
         {
-            for (var i = 0; i < ops.Count; i++)
-            {
-                Bring(ops[i].RequestPut);
-            }
-        }
-        else
-        {
-            Bring(request as PutRequest);
-        }
-
-        void Bring(PutRequest? put)
-        {
-            if (put is { Value.Length: <= MaxValueBytes })
-            {
-                bring(view, put.Key);
-            }
+            view.Preload(put.Key);
         }
     }
 }

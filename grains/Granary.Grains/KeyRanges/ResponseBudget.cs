@@ -136,7 +136,7 @@ public sealed class ResponseBudget(long maxBytes, int maxReading, int maxWaiting
                 throw new OperationCanceledException();
             }
 
-            bytes = Math.Max(bytes, reservation.Pairs?.HeldBytes ?? 0);
+            bytes = Math.Max(bytes, reservation.EncodedKeyValues?.HeldBytes ?? 0);
             if (reservation.Bytes > 0 && bytes > reservation.Bytes)
             {
                 _bytes += reservation.Copies * (bytes - reservation.Bytes);
@@ -163,7 +163,7 @@ public sealed class ResponseBudget(long maxBytes, int maxReading, int maxWaiting
         lock (_gate)
         {
             reservation.IsDisposed = true;
-            Collect(reservation.Pairs?.HeldBytes ?? reservation.Copies * reservation.Bytes);
+            Collect(reservation.EncodedKeyValues?.HeldBytes ?? reservation.Copies * reservation.Bytes);
             _bytes -= reservation.Copies * reservation.Bytes;
             reservation.Bytes = 0;
             EndReading(reservation);

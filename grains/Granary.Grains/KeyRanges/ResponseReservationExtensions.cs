@@ -11,7 +11,7 @@ public static class ResponseReservationExtensions
     extension(ResponseReservation reservation)
     {
         /// <summary>Receives the encoded key-values of a large range response; null if they belong in the response object.</summary>
-        public ResponseChunks? Pairs => (ResponseChunks?)reservation.KeyValues;
+        public ResponseChunks? EncodedKeyValues => (ResponseChunks?)reservation.KeyValues;
 
         /// <summary>
         /// Creates the reservation for a range whose key-values, if there are many, are encoded for sending as they are read.

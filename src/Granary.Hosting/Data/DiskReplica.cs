@@ -30,7 +30,7 @@ internal sealed class DiskReplica(ServerOptions options, DataDirectory directory
     public TemporarySpace TemporarySpace => new(directory.Path, _space!.HasSpaceForTemporary);
 
     /// <summary>Returns the writes that the disk has space for.</summary>
-    public DiskCapacity Capacity() => _space!.Room();
+    public DiskCapacity Capacity() => _space!.Capacity();
 
     /// <summary>Locks the directory against a second process, and migrates the data of an earlier release.</summary>
     public void LockAndMigrate(CancellationToken cancellationToken)

@@ -23,7 +23,7 @@ internal sealed partial class DiskSpace(string directory, IStore store, TimeProv
     private long _measuredAt = long.MinValue;
     private volatile DiskCapacity _space = DiskCapacity.Writes;
 
-    public DiskCapacity Room()
+    public DiskCapacity Capacity()
     {
         var now = time.GetTimestamp();
         var measured = Interlocked.Read(ref _measuredAt);

@@ -137,7 +137,7 @@ internal sealed partial class ServerStorage : IDisposable
         var records = Own(SegmentLog.Open(LogSizes.For(directory.Log, _options.MaxRequestBytes), replay.AppliedIndex, replay.Apply, _loggers.CreateLogger<SegmentLog>()));
         replay.Publish();
         await disk.Verified;
-        Log = Own(CommitLog.Open(records, Replica, _logOptions with { Room = disk.Capacity }, _loggers.CreateLogger<CommitLog>()));
+        Log = Own(CommitLog.Open(records, Replica, _logOptions with { Capacity = disk.Capacity }, _loggers.CreateLogger<CommitLog>()));
         (Place, _temporarySpace) = (directory.Path, disk.TemporarySpace);
     }
 
@@ -174,7 +174,7 @@ internal sealed partial class ServerStorage : IDisposable
         directory.MarkSharedLog();
         Replica = disk.OpenReplica(_meters, cancellationToken);
         await disk.Verified;
-        _roles = Own(new RoleLoop(engine, Replica, _options.Times, _logOptions with { Room = disk.Capacity }, _loggers));
+        _roles = Own(new RoleLoop(engine, Replica, _options.Times, _logOptions with { Capacity = disk.Capacity }, _loggers));
         engine.ReplicaSource.CatchUp(_roles.Follower, cancellationToken);
         RemovedMember.Refuse(directory, _options, await engine.WhenAvailable(engine.Members.List, _loggers.CreateLogger<ServerStorage>(), cancellationToken));
         (Log, Place, _temporarySpace) = (_roles.Log, $"{engine.Place}, replica in {directory.Path}", disk.TemporarySpace);

@@ -22,7 +22,7 @@ internal sealed class HeldBody(IHttpResponseBodyFeature inner, ResponseReservati
     /// <exception cref="OperationCanceledException">The client has disconnected, or is not reading.</exception>
     public async Task Send(HttpContext context)
     {
-        var keyValues = _writer.Held.Bytes > 0 ? reservation.Pairs : null;
+        var keyValues = _writer.Held.Bytes > 0 ? reservation.EncodedKeyValues : null;
         if (keyValues is not null)
         {
             Lengthen(_writer.Held.Start, keyValues.Bytes);

@@ -45,7 +45,7 @@ internal sealed class LeanMethod(RpcMethod method, RequestPipeline pipeline, Req
     private static void Tag(HttpContext http, StatusCode code) =>
         Activity.Current?.AddTag("grpc.method", http.Request.Path.Value).AddTag("grpc.status_code", CallStatus.TextOf(code));
 
-    private static Task SendHeaders(HttpContext http)
+    private static Task<FlushResult> SendHeaders(HttpContext http)
     {
         http.Response.ContentType = CallStatus.ContentType;
         return http.Response.BodyWriter.FlushAsync().AsTask();

@@ -42,7 +42,7 @@ public sealed partial class CommitLog : ICommitLog, IDisposable
         _metrics = options.Metrics;
         _waiting = new WaitingRecords(_metrics);
         _replicaFlush = new ReplicaFlush(records, replica, options.MaxReplayBytes, logger);
-        _space = new LogCapacity(records, _replicaFlush, options.Room, logger);
+        _space = new LogCapacity(records, _replicaFlush, options.Capacity, logger);
         _groups = new GroupCommit(records, replica, _replicaFlush, _space, options, logger);
         _flushesAtClose = options.FlushesAtClose;
         replica.WhenFull = WaitForSpace;

@@ -21,7 +21,7 @@ public sealed record CommitLogOptions
     public bool FlushesAtClose { get; init; } = true;
 
     /// <summary>Returns which writes the disk has space for; null if there is no disk that can fill up.</summary>
-    public Func<DiskCapacity>? Room { get; init; }
+    public Func<DiskCapacity>? Capacity { get; init; }
 
     /// <summary>A group that takes longer to become durable and be applied is counted and logged.</summary>
     public TimeSpan SlowThreshold { get; init; } = TimeSpan.FromMilliseconds(100);

@@ -3,7 +3,8 @@ using Granary.Replication.Roles;
 namespace Granary.Replication.Engines;
 
 /// <summary>Elects leaders and replicates the log for one member. Only the <see cref="RoleLoop"/> calls it.</summary>
-public interface ILogEngine
+/// <remarks>Disposing of it stops its background work. That may happen more than once, from any thread, and before the last term has ended.</remarks>
+public interface ILogEngine : IDisposable
 {
     /// <summary>Whether this member was a learner at the last check.</summary>
     bool IsLearner { get; }
@@ -18,7 +19,4 @@ public interface ILogEngine
     /// <exception cref="EngineFailedException">The engine cannot be used, or this member was removed.</exception>
     /// <exception cref="OperationCanceledException">The token was canceled.</exception>
     ILeaderTerm FollowUntilElected(CancellationToken cancellationToken);
-
-    /// <summary>Stops the background work. It may be called more than once, and from any thread.</summary>
-    void Stop();
 }

@@ -47,7 +47,7 @@ public sealed partial class RoleLoop : IDisposable
         _engine = engine.Attach(replica, _follower, _known);
         _transfer = new LeadershipTransfer(_known, times.RequestTimeout);
         _leadership = new ClusterLeadership(this, _engine, _known, replica, _follower, times);
-        Log = new ReplicatedLog(this, replica, logOptions.Room);
+        Log = new ReplicatedLog(this, replica, logOptions.Capacity);
         _follower.Begin();
     }
 
@@ -89,7 +89,7 @@ public sealed partial class RoleLoop : IDisposable
     public void Stop()
     {
         _stopping.Cancel();
-        _engine.Stop();
+        _engine.Dispose();
         _thread?.Join();
 
         // The worker that delivers the leader's records may still be running.

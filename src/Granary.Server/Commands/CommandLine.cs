@@ -13,9 +13,6 @@ internal static class CommandLine
     private const int UsageExitCode = 2;
     private const string VersionFlag = "--version";
 
-    /// <summary>Guesses from the first argument, without parsing, whether the arguments start a server.</summary>
-    public static bool Serves(string[] args) => args is [] or [ServeCommand.Name, ..] or [['-', ..], ..];
-
     /// <param name="args">The program's arguments.</param>
     /// <param name="configureSilo">Adds an embedding application's grains and services to the silo.</param>
     /// <returns>The exit code.</returns>

@@ -261,9 +261,6 @@ public sealed class ReplicaView : IKeyspaceView, IDisposable
     /// <summary>Loads the current version of a key into memory for an upcoming read. May block on disk I/O.</summary>
     public void Preload(ByteString key) => _snapshot.Preload(Family.Latest, key.Span);
 
-    /// <summary>Issues a CPU prefetch for the current version of a key that will be read within microseconds. Does not block.</summary>
-    public void Prefetch(ByteString key) => _snapshot.Prefetch(Family.Latest, key.Span);
-
     /// <summary>The newest stored version of a key, including one that a bulk deletion has not removed yet.</summary>
     internal KeyValue? FindNewest(ByteString key) =>
         _snapshot.Read(Family.Latest, key.Span, key, static (stored, key) => KeyValueCodec.Read(LatestEntry.KeyValueOf(stored), key));

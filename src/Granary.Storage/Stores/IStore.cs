@@ -65,11 +65,6 @@ public interface IStoreSnapshot : IDisposable
     {
     }
 
-    /// <summary>Issues a CPU prefetch for a key that will be read within microseconds. Does not block.</summary>
-    void Prefetch(Family family, ReadOnlySpan<byte> key)
-    {
-    }
-
     /// <summary>A cursor positioned before the first key at or after <paramref name="start"/>. Without an end, it runs to the last key.</summary>
     IStoreCursor Scan(Family family, ReadOnlySpan<byte> start, byte[]? end);
 

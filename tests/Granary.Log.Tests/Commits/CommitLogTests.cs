@@ -27,7 +27,7 @@ public sealed class CommitLogTests : IDisposable
     // From this revision on there is room for compactions alone.
     private long _fullFrom = long.MaxValue;
 
-    public CommitLogTests() => _replica = new Replica(_store) { HasSpaceForHistory = () => Room != DiskCapacity.Compactions, MayRemove = _ => true };
+    public CommitLogTests() => _replica = new Replica(_store) { HasSpaceForHistory = () => Capacity != DiskCapacity.Compactions, MayRemove = _ => true };
 
     public void Dispose()
     {
@@ -360,7 +360,7 @@ public sealed class CommitLogTests : IDisposable
         Assert.Equal(first + 1, again.Term);
     }
 
-    private DiskCapacity Room => _replica.State.Revision >= _fullFrom ? DiskCapacity.Compactions : _room;
+    private DiskCapacity Capacity => _replica.State.Revision >= _fullFrom ? DiskCapacity.Compactions : _room;
 
     private SegmentLogOptions Options => new() { Directory = _directory.Path, SegmentBytes = 16 << 10, MaxRecordBytes = 8 << 10 };
 
@@ -369,7 +369,7 @@ public sealed class CommitLogTests : IDisposable
         var records = SegmentLog.Open(Options, _replica.State.AppliedIndex, (_, _) => { }, NullLogger.Instance, files);
         try
         {
-            return CommitLog.Open(records, _replica, new CommitLogOptions { InitialRanges = RangeMap.SplitAt([]), Room = () => Room }, NullLogger.Instance);
+            return CommitLog.Open(records, _replica, new CommitLogOptions { InitialRanges = RangeMap.SplitAt([]), Capacity = () => Capacity }, NullLogger.Instance);
         }
         catch
         {

@@ -10,9 +10,6 @@ namespace Granary.Storage.Stores.Lagging;
 internal sealed class OverlaySnapshot(Shared<IStoreSnapshot> below, Shared<ChangeTable> table, int count, Action<int>? onSort = null)
     : IStoreSnapshot, IOrderedChanges
 {
-    // The prefetch distance, in changes. It roughly covers the latency of a memory access.
-    private const int PrefetchedAhead = 8;
-
     // Indexed by family, and created lazily because most snapshots are never scanned.
     private int[]?[]? _sorted;
     private bool _disposed;
@@ -29,8 +26,6 @@ internal sealed class OverlaySnapshot(Shared<IStoreSnapshot> below, Shared<Chang
 
     public void Preload(Family family, ReadOnlySpan<byte> key) => below.Value.Preload(family, key);
 
-    public void Prefetch(Family family, ReadOnlySpan<byte> key) => below.Value.Prefetch(family, key);
-
     public IStoreCursor Scan(Family family, ReadOnlySpan<byte> start, byte[]? end) => Over(below.Value.Scan(family, start, end), family, start, end);
 
     public IStoreCursor ScanOnce(Family family, ReadOnlySpan<byte> start = default, byte[]? end = null) =>
@@ -44,15 +39,8 @@ internal sealed class OverlaySnapshot(Shared<IStoreSnapshot> below, Shared<Chang
         var changes = table.Value;
         foreach (var family in Families.All)
         {
-            var sorted = Sorted(family);
-            for (var i = 0; i < sorted.Length; i++)
+            foreach (var number in Sorted(family))
             {
-                if (i + PrefetchedAhead < sorted.Length)
-                {
-                    batch.Prefetch(family, changes.KeyOf(sorted[i + PrefetchedAhead]));
-                }
-
-                var number = sorted[i];
                 if (changes.IsDeletion(number))
                 {
                     batch.Delete(family, changes.KeyOf(number));

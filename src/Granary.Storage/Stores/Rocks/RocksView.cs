@@ -54,8 +54,6 @@ internal sealed unsafe class RocksView(RocksStore store, nint snapshot, long upT
         }
     }
 
-    public void Prefetch(Family family, ReadOnlySpan<byte> key) => CacheOf(family)?.Prefetch(key);
-
     public IStoreCursor Scan(Family family, ReadOnlySpan<byte> start, byte[]? end)
     {
         store.Enter();

@@ -42,9 +42,6 @@ internal sealed unsafe class RocksWriter(nint database, nint[] families, ValueCa
         }
     }
 
-    /// <summary>Prefetches the cache entry of a key that will be added soon.</summary>
-    public void Prefetch(Family family, ReadOnlySpan<byte> key) => CacheOf(family)?.Prefetch(key);
-
     /// <summary>Adds a put to the write in progress. The next two methods add deletions to it.</summary>
     public void Put(Family family, ReadOnlySpan<byte> key, ReadOnlySpan<byte> value)
     {

@@ -55,13 +55,6 @@ internal sealed unsafe class ValueCache : IDisposable
         return PartOf(hash).Ring.IsLikelyHere(hash);
     }
 
-    /// <summary>Issues a non-blocking CPU prefetch for the value of a key.</summary>
-    public void Prefetch(ReadOnlySpan<byte> key)
-    {
-        var hash = KeyComparer.HashOf(key);
-        PartOf(hash).Ring.Prefetch(hash);
-    }
-
     /// <summary>Caches a value that a snapshot at write <paramref name="upTo"/> read from the database, unless it may have changed since.</summary>
     public void Remember(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, long upTo)
     {

@@ -1,4 +1,3 @@
-using System.Runtime.Intrinsics.X86;
 
 namespace Granary.Storage.Stores.Rocks;
 
@@ -13,10 +12,6 @@ internal sealed unsafe class ValueRing
 
     // After this many consecutive hits, the next key is assumed to be cached too.
     private const int FoundToTrust = 32;
-
-    // The size of a CPU cache line, and the amount to prefetch: an entry's header and a small key-value.
-    private const int LineBytes = 64;
-    private const int PrefetchedBytes = 6 * LineBytes;
 
     private readonly byte* _memory;
     private readonly int _capacity;
@@ -59,16 +54,6 @@ internal sealed unsafe class ValueRing
 
     /// <summary>Whether the bucket has an entry and no recent lookup has missed. Only a hint, so any thread may call it without a lock.</summary>
     public bool IsLikelyHere(int hash) => _found == FoundToTrust && BucketOf(hash) != 0;
-
-    /// <summary>Issues a CPU prefetch for the first entry of a bucket. It reads no entry, so any thread may call it without a lock.</summary>
-    public void Prefetch(int hash)
-    {
-        var entry = (byte*)At(BucketOf(hash));
-        for (var offset = 0; Sse.IsSupported && entry is not null && offset < PrefetchedBytes; offset += LineBytes)
-        {
-            Sse.Prefetch1(entry + offset);
-        }
-    }
 
     /// <summary>Replaces the value of a key. An entry that is larger than an eighth of the ring is not cached.</summary>
     public void Set(int hash, ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, long since)
