@@ -27,7 +27,8 @@ internal static class ApiRegistration
         services.AddSingleton<CallErrors>();
         services.AddSingleton<LongRunningCalls>();
 
-        services.AddSingleton(_ => new Passwords(options.BcryptCost));
+        // An instance, so that the container does not dispose of it while an in-process call is still hashing.
+        services.AddSingleton(new Passwords(options.BcryptCost));
         services.AddSingleton<Callers>();
         services.AddSingleton<SessionSharing>();
 

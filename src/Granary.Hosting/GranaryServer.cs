@@ -21,7 +21,7 @@ using Orleans.Runtime.MembershipService;
 
 namespace Granary.Hosting;
 
-/// <summary>One Granary server: one Orleans silo and the gRPC facade in one process, over storage that outlives both.</summary>
+/// <summary>One Granary server: one Orleans silo and the facade in one process, over storage that outlives both.</summary>
 internal sealed partial class GranaryServer : IAsyncDisposable
 {
     /// <summary>How long a stopping server continues to serve the calls in flight.</summary>

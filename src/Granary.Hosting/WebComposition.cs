@@ -27,7 +27,7 @@ using Orleans.Runtime;
 
 namespace Granary.Hosting;
 
-/// <summary>Composes the web application: listeners, services and the middleware pipeline.</summary>
+/// <summary>Composes the web application: listeners, services and the HTTP handlers.</summary>
 internal static class WebComposition
 {
     /// <summary>All that needs no storage yet.</summary>

@@ -32,6 +32,9 @@ internal abstract class CallContext(string method)
     /// <summary>Whether the deadline has passed. It distinguishes the causes of a cancellation.</summary>
     public abstract bool IsPastDeadline { get; }
 
+    /// <summary>Whether the transport has already told the caller that the deadline was exceeded, whatever the service returns.</summary>
+    public virtual bool HasTimedOut => false;
+
     /// <summary>The call's span; null if tracing is disabled.</summary>
     public Activity? Trace { get; } = Activity.Current;
 

@@ -105,7 +105,7 @@ internal sealed class RequestPipeline(RpcMetrics metrics, SlowRequests slow, Cal
 
         if (counters is not null)
         {
-            var code = failure?.Error.Code ?? StatusCode.OK;
+            var code = call.HasTimedOut ? StatusCode.DeadlineExceeded : failure?.Error.Code ?? StatusCode.OK;
             slow.Check(counters, metrics.CountEnd(counters, code, start), code, call);
         }
 

@@ -240,10 +240,15 @@ internal sealed class GrpcCalls : ICalls
         return Task.FromResult<(IDisposable, IAsyncStreamReader<SnapshotResponse>)>((call, call.ResponseStream));
     }
 
-    private static async Task<(IDisposable, IAsyncStreamReader<WatchPart>)> OpenWatch(
+    private async Task<(IDisposable, IAsyncStreamReader<WatchPart>)> OpenWatch(
         Endpoint endpoint, WatchCreateRequest request, Action<IClientStreamWriter<WatchRequest>>? opened, CallOptions options)
     {
-        options.Headers!.Add(RequiresLeader);
+        // A watch that cannot move to another endpoint should outlast an election.
+        if (!_failsFast)
+        {
+            options.Headers!.Add(RequiresLeader);
+        }
+
         var call = endpoint.Streams.Watch(options);
         try
         {

@@ -16,6 +16,8 @@ internal sealed class GrpcCall(string method, HttpContext http, DateTime deadlin
 
     public override bool IsPastDeadline => deadline <= DateTime.UtcNow;
 
+    public override bool HasTimedOut => cancellationToken.IsCancellationRequested && IsPastDeadline;
+
     public override string? CertificateUser => Http.Features.Get<CertificateUser>()?.Name;
 
     /// <summary>The buffer of a large response, which <see cref="HeldBody.Send(HttpContext)"/> must send once the response has been written.</summary>

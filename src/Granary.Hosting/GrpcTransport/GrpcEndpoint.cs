@@ -36,7 +36,7 @@ internal sealed class GrpcEndpoint
 
         _routes = routes.DataSources.SelectMany(static source => source.Endpoints).Cast<RouteEndpoint>().ToFrozenDictionary(
             static endpoint => endpoint.RoutePattern.RawText!,
-            endpoint => (endpoint, LeanPaths.Contains(endpoint.RoutePattern.RawText) ? new LeanMethod(methods[endpoint.RoutePattern.RawText!], pipeline, ServeByLibrary).Serve : (RequestDelegate)ServeByLibrary));
+            endpoint => (endpoint, HandlerOf(endpoint.RoutePattern.RawText!, methods, pipeline)));
     }
 
     public static void Register(IServiceCollection services, ServerOptions options)
@@ -81,23 +81,44 @@ internal sealed class GrpcEndpoint
         return route.Serve(http);
     }
 
-    private async Task ServeByLibrary(HttpContext http)
+    private RequestDelegate HandlerOf(string path, RpcMethods methods, RequestPipeline pipeline) =>
+        LeanPaths.Contains(path) ? new LeanMethod(methods[path], pipeline, _metrics, ServeApi).Serve
+        : methods.All.Any(method => method.Path == path) ? ServeApi
+        : ServeStandard;
+
+    private async Task ServeApi(HttpContext http)
     {
         var start = Stopwatch.GetTimestamp();
         await http.GetEndpoint()!.RequestDelegate!(http);
         if (http.Features.Get<GrpcCall>() is { } call)
         {
             await (call.Body?.Send(http) ?? Task.CompletedTask);
-            return;
         }
-
-        // The call never reached the pipeline: it is a health check, a reflection request, or a message that the library has rejected.
-        var code = LibraryStatuses.Translate(CallStatus.PlaceIn(http)) ?? (http.RequestAborted.IsCancellationRequested ? StatusCode.Cancelled : StatusCode.Unknown);
-        if (_metrics.CountStart(http.Request.Path.Value!, http.Request.Headers[CallContext.ClientVersionKey].FirstOrDefault()) is { } counters)
+        else
         {
-            _metrics.CountEnd(counters, code, start);
+            // The library has rejected the message, so the pipeline has not counted the call.
+            _metrics.CountEnd(CountStart(http), StatusOf(http), start);
         }
     }
+
+    // Health checks and reflection, which their libraries serve.
+    private async Task ServeStandard(HttpContext http)
+    {
+        var (start, counters) = (Stopwatch.GetTimestamp(), CountStart(http));
+        try
+        {
+            await http.GetEndpoint()!.RequestDelegate!(http);
+        }
+        finally
+        {
+            _metrics.CountEnd(counters, StatusOf(http), start);
+        }
+    }
+
+    private RpcMethodMetrics CountStart(HttpContext http) => _metrics.CountStart(http.Request.Path.Value!, http.Request.Headers[CallContext.ClientVersionKey].FirstOrDefault())!;
+
+    private static StatusCode StatusOf(HttpContext http) =>
+        LibraryStatuses.Translate(CallStatus.PlaceIn(http)) ?? (http.RequestAborted.IsCancellationRequested ? StatusCode.Cancelled : StatusCode.Unknown);
 
     private string WhyUnknown(string path)
     {

@@ -3,6 +3,7 @@ using System.Diagnostics;
 using System.IO.Pipelines;
 using Google.Protobuf;
 using Granary.Api.Calls;
+using Granary.Api.Metrics;
 using Granary.Api.Pipeline;
 using Granary.Gateway;
 using Granary.Mvcc.Errors;
@@ -16,8 +17,9 @@ namespace Granary.Hosting.GrpcTransport;
 /// </summary>
 /// <param name="method">The method.</param>
 /// <param name="pipeline">Serves the call.</param>
+/// <param name="metrics">Counts a call that times out before it reaches the pipeline.</param>
 /// <param name="library">Serves the same method through the library.</param>
-internal sealed class LeanMethod(RpcMethod method, RequestPipeline pipeline, RequestDelegate library)
+internal sealed class LeanMethod(RpcMethod method, RequestPipeline pipeline, RpcMetrics metrics, RequestDelegate library)
 {
     // Far below any request size limit. A larger request gains nothing from this path.
     private const int MaxMessageBytes = 64 << 10;
@@ -66,6 +68,11 @@ internal sealed class LeanMethod(RpcMethod method, RequestPipeline pipeline, Req
 
         if (deadline?.TryStop() is false)
         {
+            if (response is null && failure is null)
+            {
+                metrics.CountStart(method.Path, call.ClientVersion)!.CountHandled(StatusCode.DeadlineExceeded);
+            }
+
             Tag(http, StatusCode.DeadlineExceeded);
             await deadline.Expiry!;
         }

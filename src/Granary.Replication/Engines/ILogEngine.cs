@@ -2,7 +2,7 @@ using Granary.Replication.Roles;
 
 namespace Granary.Replication.Engines;
 
-/// <summary>Elects leaders and replicates the log for one member. Only the <see cref="RoleLoop"/> calls it.</summary>
+/// <summary>Elects leaders and replicates the log for one member. The <see cref="RoleLoop"/> drives it; any thread may read its properties.</summary>
 /// <remarks>Disposing of it stops its background work. That may happen more than once, from any thread, and before the last term has ended.</remarks>
 public interface ILogEngine : IDisposable
 {

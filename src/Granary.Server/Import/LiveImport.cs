@@ -82,8 +82,9 @@ internal sealed class LiveImport
         {
             // A write or a renewal has found that a lease expired in the target.
         }
-        catch (GranaryException exception) when (ConnectionFailure.IsTransient(exception) && !cancellationToken.IsCancellationRequested)
+        catch (GranaryException exception) when ((ConnectionFailure.IsTransient(exception) || exception.StatusCode == StatusCode.PermissionDenied) && !cancellationToken.IsCancellationRequested)
         {
+            // etcd reports an expired token on a watch as a denied permission. If the permission is really missing, the next comparison fails.
             await Console.Error.WriteLineAsync($"granary: {exception.Message}; trying again");
             await Task.Delay(RetryInterval, _time, cancellationToken);
         }

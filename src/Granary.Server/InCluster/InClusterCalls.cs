@@ -39,13 +39,13 @@ internal sealed class InClusterCalls : ICalls
     }
 
     public async Task<TResponse> Ask<TRequest, TResponse>(
-        UnaryMethod<TRequest, TResponse> method, TRequest request, CancellationToken cancellationToken, TimeSpan? atMax = null)
+        UnaryMethod<TRequest, TResponse> method, TRequest request, CancellationToken cancellationToken, TimeSpan? atMost = null)
         where TRequest : IMessage
         where TResponse : class, IMessage<TResponse>
     {
         using var activity = Telemetry.Source.StartActivity(method.Name, ActivityKind.Client);
         var start = _time.GetTimestamp();
-        var timeout = atMax < _timeout ? atMax.Value : _timeout;
+        var timeout = atMost < _timeout ? atMost.Value : _timeout;
         using var ends = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
         ends.CancelAfter(timeout);
         if (method.Kind == CallKind.Write)
