@@ -1,11 +1,11 @@
-# Granary with all that looks at it: docker compose up, then etcdctl put a 1, then
+# Granary with its monitoring stack. Run docker compose up and etcdctl put a 1, then open:
 #   http://localhost:16686  its traces, in Jaeger
 #   http://localhost:9090   its metrics, in Prometheus
 #   http://localhost:3000   its dashboard, in Grafana
-# They listen on this machine only, since none of them asks for a password.
+# They listen only on localhost, because none of them requires a password.
 #
-# Three silos with their log in PostgreSQL: docker compose --profile postgres up, then
-#   etcdctl --endpoints localhost:2381,localhost:2382,localhost:2383 put a 1, and docker compose kill the one that leads
+# A cluster of three members with its log in PostgreSQL: docker compose --profile postgres up, then
+#   etcdctl --endpoints localhost:2381,localhost:2382,localhost:2383 put a 1, and stop the leader with docker compose kill
 x-granary: &granary
   build:
     context: .

@@ -5,7 +5,7 @@ listen-client-urls: http://localhost:2379
 advertise-client-urls: http://localhost:2379
 log-level: info
 
-# Set to true to have every request traced. Something must receive the traces on port 4317, such as Jaeger.
+# Set to true to trace every request. A collector, such as Jaeger, must listen on port 4317.
 enable-distributed-tracing: false
 distributed-tracing-address: localhost:4317
 distributed-tracing-sampling-rate: 1000000

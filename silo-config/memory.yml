@@ -1,4 +1,4 @@
-# Everything in memory and gone with the process, for tests: granary --config-file silo-config/memory.yml
+# An in-memory server for tests. Its data is lost when it exits: granary --config-file silo-config/memory.yml
 name: memory
 engine: memory
 listen-client-urls: http://localhost:2379

@@ -1,6 +1,6 @@
 # One production server: granary --config-file silo-config/single.yml
-# Only its own machine reaches it so. For others set both URLs to an address that they reach, with https:// and a certificate (cert-file and key-file below
-# client-transport-security), and turn on authentication. The data directory should be on a disk whose flushes are quick.
+# It accepts only local clients. For remote clients, set both URLs to a reachable address, with https:// and a certificate (cert-file and key-file under
+# client-transport-security), and enable authentication. Put the data directory on a disk with low fsync latency.
 name: single
 data-dir: /var/lib/granary
 listen-client-urls: http://localhost:2379
@@ -10,5 +10,5 @@ log-format: json
 
 enable-distributed-tracing: true
 distributed-tracing-address: localhost:4317
-# One request of a thousand, and every one whose caller is traced.
+# Traces one request in a thousand, and every request whose caller is traced.
 distributed-tracing-sampling-rate: 1000

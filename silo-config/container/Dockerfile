@@ -1,7 +1,7 @@
 # An image of one Granary server. Build it from the project's folder: docker build -f silo-config/container/Dockerfile -t granary .
-# The repository is not there to tell the version: --build-arg VERSION=0.1.0 does.
+# The build has no git tags to derive the version from. Set it with --build-arg VERSION=0.1.0.
 
-# The console, whose files are the same on every machine.
+# The console. Its files are the same on every platform.
 FROM node:22-slim AS console
 WORKDIR /console
 COPY src/Granary.Console .
@@ -17,7 +17,7 @@ RUN dotnet publish src/Granary.Server -c Release -p:Native=true ${VERSION:+-p:Ve
  && rm /granary/granary.dbg \
  && mkdir /data
 
-# Without a shell or a package manager, as a user that is not root.
+# The final image has no shell or package manager, and runs as a non-root user.
 FROM mcr.microsoft.com/dotnet/runtime-deps:10.0-noble-chiseled
 COPY --from=build /granary /granary
 COPY --from=build --chown=$APP_UID /data /data

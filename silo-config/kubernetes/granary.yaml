@@ -1,8 +1,8 @@
-# Three silos with their log in a PostgreSQL that is there already. Make the secret first, with the connection string of the database:
+# A cluster of three members with its log in an existing PostgreSQL database. First create the secret with the connection string:
 #   kubectl create secret generic granary-postgres --from-literal=connection='postgresql://granary:PASSWORD@db/granary'
 #   kubectl apply -f silo-config/kubernetes/granary.yaml
-# Clients use granary.NAMESPACE.svc:2379. The image is that of silo-config/container/Dockerfile: push it to your registry, and name it at image: below.
-# To upgrade take a snapshot, apply the new image, and delete all pods at once: silos of two versions cannot always use one database.
+# Clients use granary.NAMESPACE.svc:2379. Build the image from silo-config/container/Dockerfile, push it to your registry, and set image: below.
+# To upgrade, take a snapshot, apply the new image, and delete all pods together: members of two versions cannot always share a database.
 apiVersion: v1
 kind: Service
 metadata:
@@ -13,7 +13,7 @@ spec:
   ports:
     - { name: client, port: 2379 }
 ---
-# The names of the single silos. They find each other before they are ready.
+# A DNS name for each member. Members must find each other before they are ready.
 apiVersion: v1
 kind: Service
 metadata:
@@ -26,7 +26,7 @@ spec:
   ports:
     - { name: peer, port: 2380 }
 ---
-# Nobody but the silos gets at the port where they talk to each other.
+# Only members can reach the peer port.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
@@ -111,17 +111,17 @@ spec:
           ports:
             - { name: client, containerPort: 2379 }
             - { name: peer, containerPort: 2380 }
-          # A day: it waits for the database without end, and copies a large store for as long as that takes. One that cannot start ends by itself.
+          # One day: a member waits indefinitely for the database, and copying a large store can take long. A member that cannot start exits.
           startupProbe:
             httpGet: { path: /livez, port: client }
             failureThreshold: 43200
             periodSeconds: 2
-          # It makes a real read, which may take its time on a busy machine.
+          # The probe performs a real read, which can be slow on a busy machine.
           livenessProbe:
             httpGet: { path: /livez, port: client }
             failureThreshold: 6
             timeoutSeconds: 8
-          # Reads are answered under the alarm CORRUPT too.
+          # Reads are served even while the CORRUPT alarm is active.
           readinessProbe:
             httpGet: { path: "/readyz?exclude=data_corruption", port: client }
             periodSeconds: 3
@@ -137,7 +137,7 @@ spec:
             - { name: tmp, mountPath: /tmp }
       volumes:
         - { name: tmp, emptyDir: {} }
-  # A copy of what is in the database: it may be lost.
+  # A replica of the data in PostgreSQL. Losing it is safe.
   volumeClaimTemplates:
     - metadata:
         name: data

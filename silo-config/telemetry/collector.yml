@@ -1,4 +1,4 @@
-# An OpenTelemetry collector between Granary and whatever keeps traces and metrics: takes OTLP, scrapes /metrics, sends traces to Jaeger.
+# An OpenTelemetry collector between Granary and the telemetry backends. It receives OTLP, scrapes /metrics, and sends traces to Jaeger.
 receivers:
   otlp:
     protocols:

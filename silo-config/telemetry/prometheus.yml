@@ -1,4 +1,4 @@
-# What Prometheus reads from Granary. Each cluster needs a job of its own, because the alerts compare the members of a job.
+# Prometheus scrape configuration for Granary. Each cluster needs a job of its own, because the alerts compare the members of a job.
 global:
   scrape_interval: 15s
   evaluation_interval: 15s

@@ -2,7 +2,7 @@ using System.Reflection;
 
 namespace Granary.Api;
 
-/// <summary>Which version this is, and which etcd it stands in for.</summary>
+/// <summary>The version of Granary, and the version of etcd that it reports.</summary>
 internal static class ProductVersion
 {
     /// <summary>The etcd version that is reported to clients, which parse it to detect features.</summary>

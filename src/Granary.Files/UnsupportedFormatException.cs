@@ -4,7 +4,7 @@ namespace Granary.Files;
 public sealed class UnsupportedFormatException(string message) : Exception(message)
 {
     /// <param name="path">The file or directory.</param>
-    /// <param name="evidence">What shows that a newer release wrote it.</param>
+    /// <param name="evidence">The evidence that a newer release wrote the data.</param>
     public static UnsupportedFormatException Newer(string path, string evidence) => new(
         $"{path} was written by a newer release of Granary: it has {evidence}. Nothing was changed. " +
         "Start that release, or save a snapshot with it and restore the snapshot with `granary snapshot restore FILE --data-dir NEW`");

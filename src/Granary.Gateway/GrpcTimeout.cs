@@ -3,7 +3,7 @@ using Microsoft.Extensions.Primitives;
 
 namespace Granary.Gateway;
 
-/// <summary>The header in which a client says how long its call may take: up to eight digits and a unit.</summary>
+/// <summary>The header that carries a call's timeout: up to eight digits and a unit.</summary>
 internal static class GrpcTimeout
 {
     private const int MaxDigits = 8;

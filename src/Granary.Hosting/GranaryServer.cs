@@ -54,7 +54,7 @@ internal sealed partial class GranaryServer : IAsyncDisposable
     // How long a server that can no longer write reports that to health checks before it exits.
     private static readonly TimeSpan FailureNotice = TimeSpan.FromSeconds(2);
 
-    /// <summary>Runs until the process is told to stop, and finishes what is in flight.</summary>
+    /// <summary>Runs until the process is asked to stop, then finishes the calls in flight.</summary>
     /// <exception cref="SettingsException">The server cannot start.</exception>
     /// <exception cref="ServerFailedException">The server can no longer write, its silo was declared dead, or a service has failed.</exception>
     public static async Task Run(ServerOptions options, CancellationToken cancellationToken, Action<ISiloBuilder>? configureSilo = null)

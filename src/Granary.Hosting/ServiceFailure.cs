@@ -5,7 +5,7 @@ namespace Granary.Hosting;
 /// </summary>
 internal static partial class ServiceFailure
 {
-    /// <summary>What has failed, and how; null if nothing has.</summary>
+    /// <summary>A description of the failure; null if nothing has failed.</summary>
     public static string? In(IServiceProvider services) =>
         Find(services) is { } failed ? $"the service {failed.GetType().Name} has failed: {failed.ExecuteTask!.Exception!.GetBaseException().Message}" : null;
 

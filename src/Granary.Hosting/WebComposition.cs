@@ -70,7 +70,7 @@ internal static class WebComposition
         builder.Services.AddSingleton(new ConnectionBound(options.MaxConnections, ConnectionBound.MaxSilentConnections));
         if (isProgram)
         {
-            // It forces garbage collections, which an embedding application decides for itself.
+            // This service forces garbage collections, a decision that an embedding application makes for itself.
             builder.Services.AddHostedService<MemoryReturn>();
         }
 

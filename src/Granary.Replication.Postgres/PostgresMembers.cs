@@ -72,7 +72,7 @@ internal static class PostgresMembers
         session.Sql($"SELECT sha256 FROM {database.MemberCertificates}").Rows(static row => row.GetString(0)).ToHashSet();
 
     /// <summary>Returns the member that this process is.</summary>
-    /// <exception cref="EngineFailedException">It was removed or replaced.</exception>
+    /// <exception cref="EngineFailedException">The member was removed or replaced.</exception>
     internal static RegisteredMember Self(PostgresSession session, PostgresDatabase database, Candidate candidate)
     {
         var self = session.Sql($"SELECT {Columns} FROM {database.Members} WHERE id = $1", (long)candidate.MemberId).Rows(Member).SingleOrDefault()

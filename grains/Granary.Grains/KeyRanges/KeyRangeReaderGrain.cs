@@ -18,7 +18,7 @@ internal sealed class KeyRangeReaderGrain(Replica replica, ScanSlots slots, KeyR
 {
     private const int EntriesPerStep = 256;
 
-    // What a key takes in memory beyond its bytes.
+    // The memory that a key takes in addition to its bytes.
     private const int KeyOverheadBytes = 56;
 
     // The entries of one stream chunk that are scanned within the grain's turn.

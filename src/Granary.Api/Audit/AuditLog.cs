@@ -20,8 +20,8 @@ internal sealed class AuditLog : IDisposable
 
     /// <param name="target">A file, to which is appended, or <c>stderr</c>.</param>
     /// <param name="time">The clock for the timestamps.</param>
-    /// <exception cref="IOException">It cannot be written.</exception>
-    /// <exception cref="UnauthorizedAccessException">Its permissions forbid writing.</exception>
+    /// <exception cref="IOException">The file cannot be written.</exception>
+    /// <exception cref="UnauthorizedAccessException">The file's permissions forbid writing.</exception>
     public AuditLog(string target, TimeProvider time)
     {
         _time = time;

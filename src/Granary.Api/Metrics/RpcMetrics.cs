@@ -14,7 +14,7 @@ internal sealed class RpcMetrics
     private const string Unary = "unary";
     private const string OtherVersion = "other";
 
-    // Clients may send whatever they like as their version.
+    // Bounds the label's cardinality: a client can send any text as its version.
     private const int MaxClientVersions = 32;
 
     // etcd's names for the streams whose failures it counts.

@@ -32,7 +32,7 @@ internal sealed class RequestPipeline(RpcMetrics metrics, SlowRequests slow, Cal
 
     /// <summary>Runs a call that is not a method of the API, such as a request of the console. It is not counted as an RPC.</summary>
     /// <param name="call">The call.</param>
-    /// <param name="request">The request for the audit log; null if the call's path says enough.</param>
+    /// <param name="request">The request for the audit log; null if the call's path is sufficient.</param>
     /// <param name="rules">The call's exceptions from the rules.</param>
     /// <param name="serve">Serves the call.</param>
     public ValueTask<CallResult<T>> Custom<T>(CallContext call, IMessage? request, MethodRules rules, Func<ValueTask<T>> serve) =>

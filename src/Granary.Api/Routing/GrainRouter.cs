@@ -70,7 +70,7 @@ internal sealed class GrainRouter(IGrainFactory grains, RangeWriters writers, Ke
 
     /// <summary>The one range that a request needs, or null when it needs the coordinator.</summary>
     /// <param name="leader">The leader that owns the range.</param>
-    /// <param name="touched">What the request touches, in key order.</param>
+    /// <param name="touched">The ranges that the request touches, in key order.</param>
     public IRangeWriter? SoleWriter(Leader leader, IReadOnlyList<RangeId> touched)
     {
         var route = Of(leader);

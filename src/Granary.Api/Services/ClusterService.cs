@@ -56,7 +56,7 @@ internal sealed class ClusterService(Callers callers, LeaderCalls leaders, Local
         return new MemberPromoteResponse { Header = member.Complete(new ResponseHeader()), Members = { await members.List(mustBeCurrent: true) } };
     }
 
-    // Scheme, host and port, and no more.
+    // Accepts only a scheme, a host and a port.
     private static bool IsPeerUrl(string text) =>
         Uri.TryCreate(text, UriKind.Absolute, out var url) && url.Scheme is "http" or "https" && url.AbsolutePath == "/" && !text.EndsWith('/')
         && text.LastIndexOf(':') > text.LastIndexOf('/') && url.Host.Length > 0;

@@ -54,8 +54,8 @@ internal sealed class ContenderQueue(Keyspace keyspace, KvService kv, Watches wa
     }
 
     /// <summary>
-    /// Whether <see cref="Enter"/> found no older key. Such a key stays even if its call was canceled meanwhile: a retry with the same lease may already
-    /// have been told that it holds the lock.
+    /// Whether <see cref="Enter"/> found no older key. Such a key stays even if its call was canceled meanwhile: a retry with the same
+    /// lease may already have acquired the lock.
     /// </summary>
     public static bool IsFirst(TxnResponse entered, long createRevision) =>
         entered.Responses[1].ResponseRange.Kvs is [var oldest, ..] && oldest.CreateRevision == createRevision;

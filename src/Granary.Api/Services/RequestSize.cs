@@ -11,7 +11,7 @@ internal sealed class RequestSize(ApiOptions options)
     // Field and length of the request in etcd's record, and the record's own header with its id.
     private const int RecordOverheadBytes = 18;
 
-    /// <exception cref="EtcdException">It is too large.</exception>
+    /// <exception cref="EtcdException">The request is too large.</exception>
     public void Check(IMessage request) =>
         EtcdException.ThrowIf(request.CalculateSize() + RecordOverheadBytes > options.MaxRequestBytes ? EtcdError.RequestTooLarge : null);
 }

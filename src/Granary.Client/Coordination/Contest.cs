@@ -36,7 +36,7 @@ internal sealed class Contest(IGranaryClient client, Bytes name, GranaryLease le
     }
 
     /// <summary>Waits until this contender is first. It keeps its position for as long as its key exists.</summary>
-    /// <exception cref="LeaseLostException">Its key no longer exists.</exception>
+    /// <exception cref="LeaseLostException">The contender's key no longer exists.</exception>
     public async Task WaitUntilFirst(CancellationToken cancellationToken)
     {
         var options = new RangeOptions { MaxCreateRevision = _entered, SortBy = SortTarget.CreateRevision, Descending = true, Limit = 2 };

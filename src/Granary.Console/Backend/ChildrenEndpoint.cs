@@ -148,7 +148,7 @@ internal sealed class ChildrenEndpoint(GrainRouter router, LeaderCalls leaders, 
     /// <param name="Separator">Ends the name of a folder; empty where there are none.</param>
     private readonly record struct Level(int Depth, byte[] Separator)
     {
-        /// <exception cref="FormatException">It is none.</exception>
+        /// <exception cref="FormatException">The query does not specify a valid level.</exception>
         public static Level Of(IQueryCollection query) => int.TryParse(query["depth"], NumberStyles.None, CultureInfo.InvariantCulture, out var depth)
             ? new Level(depth, Convert.FromBase64String(query["separator"].ToString()))
             : throw new FormatException("the depth is not a number");

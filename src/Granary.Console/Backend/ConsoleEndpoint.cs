@@ -30,7 +30,7 @@ internal sealed class ConsoleEndpoint
     private readonly string _settings;
     private readonly string? _missing;
 
-    /// <param name="options">What the console may do.</param>
+    /// <param name="options">The console's permitted features.</param>
     /// <param name="history">The last hour, where it is kept.</param>
     /// <param name="children">The folders of the tree, where there is one.</param>
     /// <param name="dashboard">Orleans' dashboard, where it is on.</param>

@@ -4,13 +4,13 @@ namespace Granary.WebConsole;
 
 /// <summary>One file of the console, as it is and compressed.</summary>
 /// <param name="path">Below /console/.</param>
-/// <param name="variants">Its bytes, by the coding that they are in; <see cref="Identity"/> is there always.</param>
+/// <param name="variants">The file's bytes by content coding. <see cref="Identity"/> is always present.</param>
 /// <param name="tag">Names these contents.</param>
 internal sealed class ConsoleFile(string path, IReadOnlyDictionary<string, byte[]> variants, string tag)
 {
     public const string Identity = "identity";
 
-    // What a browser is to be sent if it takes it, the smallest first.
+    // The content codings to offer a browser, smallest output first.
     private static readonly string[] Codings = ["br", "gzip"];
 
     private readonly EntityTagHeaderValue _tag = new($"\"{tag}\"");

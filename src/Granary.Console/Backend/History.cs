@@ -3,7 +3,7 @@ namespace Granary.WebConsole;
 /// <summary>The samples of the last hour, in a ring that never grows.</summary>
 internal sealed class History
 {
-    /// <summary>What a sample has, in this order. Durations are in milliseconds, rates per second, sizes in bytes.</summary>
+    /// <summary>The values of a sample, in order. Durations are in milliseconds, rates per second, sizes in bytes.</summary>
     public static readonly IReadOnlyList<string> Names =
     [
         "reads", "writes", "events", "readMedian", "read99", "writeMedian", "write99", "commitMedian", "commit99", "flushMedian", "flush99",
@@ -21,7 +21,9 @@ internal sealed class History
     public static TimeSpan Interval { get; } = TimeSpan.FromHours(1) / MaxSamples;
 
     /// <summary>Adds a sample, in place of the oldest one if there are <see cref="MaxSamples"/>.</summary>
-    /// <param name="time">When it was taken. Where the clock was set back, times go on a millisecond apart until it has caught up.</param>
+    /// <param name="time">
+    /// When the sample was taken. If the clock was set back, times advance by one millisecond per sample until it has caught up.
+    /// </param>
     /// <param name="values">A value for each of <see cref="Names"/>; NaN where there was nothing to measure.</param>
     public void Add(DateTimeOffset time, ReadOnlySpan<float> values)
     {
@@ -61,6 +63,6 @@ internal sealed class History
         }
     }
 
-    // Of the last one, of the one before it, and so on.
+    // The ring position of a sample, counted back from the newest.
     private int Place(int fromEnd) => (int)((_count - fromEnd) % MaxSamples);
 }

@@ -20,7 +20,7 @@ internal static class JsonMessageReader
 
     private static readonly ConcurrentDictionary<MessageDescriptor, Dictionary<string, FieldDescriptor>> FieldsByName = new();
 
-    /// <exception cref="MalformedJsonException">It is no JSON, or a field cannot have this value.</exception>
+    /// <exception cref="MalformedJsonException">The input is not JSON, or a value is invalid for its field.</exception>
     public static IMessage Read(ReadOnlySpan<byte> json, MessageDescriptor descriptor)
     {
         var message = descriptor.Parser.ParseFrom([]);

@@ -11,7 +11,8 @@ internal static class JsonText
 {
     private static readonly JsonWriterOptions Options = new() { Encoder = JavaScriptEncoder.UnsafeRelaxedJsonEscaping, SkipValidation = true };
 
-    // What Go escapes in every string, and what it escapes besides where it puts a value into another one: in the lines of a stream.
+    // The characters that Go escapes in every string, and those that it also escapes when it embeds one value in another, as in the lines
+    // of a stream.
     private static readonly SearchValues<char> Always = SearchValues.Create($"\"\\{Controls}");
     private static readonly SearchValues<char> InStreams = SearchValues.Create($"\"\\<>&\u2028\u2029{Controls}");
 

@@ -1,6 +1,6 @@
 namespace Granary.Hosting.Configuration;
 
-/// <summary>What --auto-compaction-retention counts.</summary>
+/// <summary>The unit of --auto-compaction-retention.</summary>
 internal enum AutoCompactionMode
 {
     Periodic,

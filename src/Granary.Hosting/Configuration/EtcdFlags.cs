@@ -38,7 +38,7 @@ internal static class EtcdFlags
         // Logs.
         "logger", "log-output", "log-outputs", "log-package-levels", "log-rotation-config-json",
 
-        // Of versions before 3, which etcd itself ignores.
+        // Flags of versions before 3, which etcd itself ignores.
         "cluster-active-size", "cluster-remove-delay", "cluster-sync-interval", "config", "max-result-buffer", "max-retry-attempts",
         "peer-heartbeat-interval", "peer-election-timeout", "retry-interval",
     ];

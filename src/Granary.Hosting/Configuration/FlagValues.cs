@@ -73,7 +73,10 @@ internal static partial class FlagValues
             : TimeSpan.FromTicks((long)Math.Ceiling(Math.Round(seconds * TimeSpan.TicksPerSecond, 3)));
     }
 
-    /// <summary>Parses an integer in decimal, hexadecimal or exponent form; null if the text is none. Helm writes large numbers as 8.589934592e+09.</summary>
+    /// <summary>
+    /// Parses an integer in decimal, hexadecimal or exponent form; null if the text is not an integer. Helm writes large numbers as
+    /// 8.589934592e+09.
+    /// </summary>
     public static decimal? Number(string text)
     {
         var digits = text.Replace("_", "", StringComparison.Ordinal);

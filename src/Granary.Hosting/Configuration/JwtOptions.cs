@@ -12,7 +12,7 @@ internal sealed record JwtOptions(string SignMethod, string? PublicKeyFile, stri
     private static readonly TimeSpan DefaultTimeToLive = TimeSpan.FromMinutes(5);
 
     /// <summary>Null for simple tokens.</summary>
-    /// <exception cref="FormatException">It is neither <c>simple</c> nor <c>jwt</c> with what it needs.</exception>
+    /// <exception cref="FormatException">The text is neither <c>simple</c> nor <c>jwt</c> with its required options.</exception>
     public static JwtOptions? Parse(string text)
     {
         var parts = text.Split(',', StringSplitOptions.TrimEntries);

@@ -122,7 +122,7 @@ internal sealed record ServerOptions
     /// <summary>Whether the replica is compared with those of the other silos before anything is served.</summary>
     public bool InitialCorruptCheck { get; init; }
 
-    /// <summary>How many members may be learners at once.</summary>
+    /// <summary>The maximum number of learners.</summary>
     public int MaxLearners { get; init; } = 1;
 
     /// <summary>The interval of progress notifications to idle watchers that request them.</summary>
@@ -146,7 +146,7 @@ internal sealed record ServerOptions
     /// <summary>The idle time after which a simple token expires.</summary>
     public TimeSpan AuthTokenTtl { get; init; } = TimeSpan.FromMinutes(5);
 
-    /// <summary>What a new hash of a password costs: the time doubles with each step.</summary>
+    /// <summary>The bcrypt cost of new password hashes. Each increment doubles the hashing time.</summary>
     public int BcryptCost { get; init; } = Passwords.DefaultCost;
 
     /// <summary>Where writes, logins and denied calls are recorded: a file or stderr; null disables the audit log.</summary>

@@ -36,7 +36,7 @@ internal static class Settings
     }
 
     /// <summary>Determines the log format, as far as possible before the other settings are read.</summary>
-    /// <param name="flag">What the flag says, if it is given.</param>
+    /// <param name="flag">The flag's value, if it is given.</param>
     /// <param name="configFile">The file, if one was named by flag.</param>
     /// <param name="environment">The environment's variables.</param>
     public static LogFormat LogFormatOf(string? flag, string? configFile, IDictionary environment)

@@ -30,7 +30,9 @@ internal sealed record TlsOptions
     /// <summary>The validity of a generated certificate, in years.</summary>
     public int SelfSignedCertValidityYears { get; init; } = 1;
 
-    /// <summary>What may be used up to TLS 1.2; empty for all that the system has. Those of TLS 1.3 can't be chosen.</summary>
+    /// <summary>
+    /// The cipher suites allowed up to TLS 1.2; empty for all that the system supports. TLS 1.3 suites cannot be configured.
+    /// </summary>
     public IReadOnlyList<TlsCipherSuite> CipherSuites { get; init; } = [];
 
     public SslProtocols MinVersion { get; init; } = SslProtocols.Tls12;

@@ -79,7 +79,8 @@ internal sealed class DataDirectory
     public string Download => System.IO.Path.Combine(Path, DownloadName);
 
     /// <exception cref="SettingsException">
-    /// It cannot be made or written to, holds what is not Granary's, or is what an interrupted restore left. Nothing in it was touched then.
+    /// The directory cannot be created or written, contains files that are not Granary's, or was left by an interrupted restore. Nothing in
+    /// it was changed.
     /// </exception>
     /// <exception cref="UnsupportedFormatException">A newer release or an unreleased build wrote it. Nothing in it was touched.</exception>
     /// <exception cref="LogInUseException">Another process is using it.</exception>
@@ -91,7 +92,7 @@ internal sealed class DataDirectory
     }
 
     /// <summary>A directory that is only read.</summary>
-    /// <exception cref="SettingsException">It is what an interrupted restore left.</exception>
+    /// <exception cref="SettingsException">The directory was left by an interrupted restore.</exception>
     public static DataDirectory Existing(string path)
     {
         RefuseUnfinished(path);
@@ -99,7 +100,9 @@ internal sealed class DataDirectory
     }
 
     /// <summary>Creates a directory that cannot be opened until it is marked as finished.</summary>
-    /// <exception cref="SettingsException">It cannot be made or written to, or holds what is not Granary's.</exception>
+    /// <exception cref="SettingsException">
+    /// The directory cannot be created or written, or contains files that are not Granary's.
+    /// </exception>
     public static DataDirectory BeginUnfinished(string path)
     {
         var directory = Create(System.IO.Path.GetFullPath(path), [.. OwnPatterns, DownloadName]);

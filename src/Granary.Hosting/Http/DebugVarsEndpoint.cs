@@ -42,7 +42,7 @@ internal static class DebugVarsEndpoint
         var isSecret = false;
         foreach (var argument in Environment.GetCommandLineArgs())
         {
-            // Its value is the next argument, or follows on = or :.
+            // The flag's value is the next argument, or follows = or :.
             var end = argument.AsSpan().IndexOfAny('=', ':');
             var isNamed = (end < 0 ? argument : argument[..end]) is "--postgres" or "-postgres";
             json.WriteStringValue(isSecret ? "(hidden)" : isNamed && end > 0 ? argument[..(end + 1)] + "(hidden)" : argument);

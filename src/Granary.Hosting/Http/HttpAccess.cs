@@ -11,7 +11,7 @@ namespace Granary.Hosting.Http;
 /// <summary>
 /// Access control for HTTP. Pages of other origins must be allowed by --cors, and host names by --host-whitelist, which protects against DNS rebinding.
 /// </summary>
-/// <param name="options">What is allowed.</param>
+/// <param name="options">The access settings.</param>
 /// <param name="isAuthOn">Whether authentication is enabled.</param>
 internal sealed class HttpAccess(ServerOptions options, Func<bool> isAuthOn)
 {

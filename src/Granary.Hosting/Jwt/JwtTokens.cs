@@ -84,7 +84,7 @@ internal sealed partial class JwtTokens : ITokens
 
     private (Caller Caller, DateTimeOffset From, DateTimeOffset Until)? Recognize(string text)
     {
-        // It never waits: the keys are at hand, and there is no issuer to be asked for them.
+        // Validation never waits: the keys are local, and there is no issuer to fetch them from.
         var result = _handler.ValidateTokenAsync(text, _validation).GetAwaiter().GetResult();
         if (!result.IsValid || result.SecurityToken is not JsonWebToken token)
         {

@@ -80,7 +80,7 @@ internal sealed class ConnectionBound(int max, int maxSilent)
         {
             lock (bound._lock)
             {
-                // One that was cut off in the meantime counts no more.
+                // A connection that was closed in the meantime is no longer counted.
                 if (silent.List is not null)
                 {
                     bound._silent.Remove(silent);

@@ -64,7 +64,7 @@ internal static class SharedPort
             var matches = Matches(read.Buffer);
             if (matches is not null || read.IsCompleted)
             {
-                // Nothing is consumed, and all of it is there at once for the next to read.
+                // Consumes nothing, so the next reader gets all the bytes immediately.
                 input.AdvanceTo(read.Buffer.Start);
                 return matches is true;
             }

@@ -3,7 +3,7 @@ using Microsoft.Extensions.Logging.Console;
 
 namespace Granary.Hosting.Logging;
 
-/// <summary>What is logged, and in which form: all of it on standard error.</summary>
+/// <summary>Configures log filtering and formatting. All output goes to standard error.</summary>
 internal static class LogOutput
 {
     public static void Configure(ILoggingBuilder logging, LogLevel level, LogFormat format)
@@ -12,7 +12,7 @@ internal static class LogOutput
         logging.AddFilter("Orleans", level == LogLevel.Debug ? LogLevel.Information : LogLevel.Error);
         logging.AddFilter("Microsoft", level == LogLevel.Debug ? LogLevel.Information : LogLevel.Error);
 
-        // It logs each client that cancels a stream, with a stack trace.
+        // The gRPC library logs each client that cancels a stream, with a stack trace.
         logging.AddFilter("Grpc", LogLevel.Critical);
 
         // Their warnings do not apply here: server GC is off by choice, the watchdog's first check measures the machine's uptime, and HTTP/2 is served without TLS.

@@ -6,7 +6,7 @@ namespace Granary.Hosting.Membership;
 
 /// <summary>Where the silo of this process is reached by the others.</summary>
 /// <param name="Listen">Where it listens.</param>
-/// <param name="Advertised">What the others connect to.</param>
+/// <param name="Advertised">The address that the other members connect to.</param>
 internal sealed record PeerEndpoint(IPEndPoint Listen, IPEndPoint Advertised)
 {
     /// <summary>

@@ -1,6 +1,6 @@
 namespace Granary.Hosting.Tls;
 
-/// <summary>Tells whether files have changed.</summary>
+/// <summary>Detects changes to files.</summary>
 internal static class FileStamps
 {
     /// <summary>Returns a string that changes when one of the files does. Links are resolved, because Kubernetes swaps a link to a whole directory.</summary>

@@ -11,7 +11,7 @@ namespace Granary.Log.Segments;
 /// </summary>
 internal static class LogVerification
 {
-    /// <returns>What the log holds; null when the directory has no segment.</returns>
+    /// <returns>Returns a summary of the log; null if the directory has no segment.</returns>
     /// <exception cref="LogDamagedException">Data that was made durable is missing or altered.</exception>
     public static VerifiedLog? Verify(string directory, ILogFiles files)
     {

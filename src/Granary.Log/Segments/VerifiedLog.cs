@@ -2,8 +2,8 @@ namespace Granary.Log.Segments;
 
 /// <summary>The verified contents of a log on disk.</summary>
 /// <param name="Id">The log's ID.</param>
-/// <param name="Segments">Its segments in order; at least one.</param>
-/// <param name="LastIndex">Its last record.</param>
+/// <param name="Segments">The log's segments in order; at least one.</param>
+/// <param name="LastIndex">The index of the last record.</param>
 /// <param name="LastGroupOffset">The offset of the last group in the last segment; equal to the tail offset if that segment has no
 /// group.</param>
 /// <param name="TailOffset">The offset in the last segment at which the next group is written.</param>

@@ -22,7 +22,7 @@ internal sealed class BatchView(IKeyspaceView committed) : IKeyspaceView
     // Leases that the batch has granted or revoked.
     private readonly Dictionary<long, bool> _leases = [];
 
-    // What _changed held before each change of the current request, newest last.
+    // The entry of _changed before each change of the current request, newest last.
     private readonly List<(ByteString Key, bool WasChanged, KeyValue? Before)> _undo = [];
 
     /// <summary>The revision that the batch has reached so far, assuming that no other batch commits first.</summary>

@@ -27,6 +27,6 @@ public interface IClusterEngine : IDisposable
     /// <summary>Connects the engine to this member's replica. It is called once.</summary>
     /// <param name="replica">The replica.</param>
     /// <param name="follower">Applies the committed records while another member is the leader.</param>
-    /// <param name="known">Is to be told about the other members' terms and heartbeats.</param>
+    /// <param name="known">Receives the other members' terms and heartbeats.</param>
     ILogEngine Attach(Replica replica, Follower follower, KnownLeader known);
 }

@@ -60,7 +60,7 @@ public sealed partial class DataMigration
     /// <summary>Recovers from an interrupted migration, then migrates the store if it has an earlier format.</summary>
     /// <exception cref="MigrationException">The disk lacks space, or the old data cannot be converted.</exception>
     /// <exception cref="LogDamagedException">The log is damaged.</exception>
-    /// <exception cref="OperationCanceledException">It was canceled; the old store is still in place.</exception>
+    /// <exception cref="OperationCanceledException">The migration was canceled; the old store is still in place.</exception>
     public static void Run(MigrationOptions options, ILogger logger, CancellationToken cancellationToken)
     {
         var swap = new StoreSwap(options.Store, options.Work, options.Files);

@@ -27,7 +27,7 @@ internal sealed class RestoredMember
         DefaultValueFactory = static _ => DefaultUrl,
     };
 
-    // Each restore founds a cluster with an id of its own, whatever its token.
+    // Each restore creates a cluster with a new ID, regardless of the token.
     private readonly Option<string> _token = new("--initial-cluster-token") { Description = "Accepted for compatibility with etcdutl. Every restore creates a new cluster ID.", HelpName = "TOKEN" };
     private readonly Option<string> _walDirectory = new("--wal-dir") { Description = "Accepted for compatibility with etcdutl, and ignored.", HelpName = "DIR", Hidden = true };
     private readonly Option<ulong> _mapSize = new("--initial-memory-map-size") { Description = "Accepted for compatibility with etcdutl, and ignored.", Hidden = true };

@@ -123,7 +123,7 @@ internal sealed class ChangeFetch(RemoteServer source, ChangeSpool spool, long f
 
             if (change.Revision > last)
             {
-                // Nothing that is to be fetched can follow.
+                // No later revision can contain a change to fetch.
                 _revision = last;
                 isPastLast = true;
                 break;

@@ -21,7 +21,7 @@ internal sealed class DirectoryImport(RemoteServer from, NewDataDirectory made, 
     private const long LongHistory = 50_000;
 
     /// <exception cref="GranaryException">The server returned an error, or cannot be reached.</exception>
-    /// <exception cref="SnapshotRefusedException">What it holds may not be restored as it is.</exception>
+    /// <exception cref="SnapshotRefusedException">The directory's content cannot be restored as it is.</exception>
     public async Task<RestoredCounts> Run(IWorkProgress progress, CancellationToken cancellationToken)
     {
         var snapshot = new SnapshotDownload(from, made.Download, time);

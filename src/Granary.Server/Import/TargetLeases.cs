@@ -130,7 +130,7 @@ internal sealed class TargetLeases(RemoteServer source, RemoteServer target, Tim
         }
         catch (GranaryException exception) when (exception.StatusCode == StatusCode.NotFound)
         {
-            // It has already expired.
+            // The lease has already expired.
         }
     }
 }

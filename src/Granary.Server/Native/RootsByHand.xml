@@ -1,18 +1,18 @@
-<!-- What Orleans' dashboard needs by reflection, and Roots.xml does not have. -->
+<!-- Types that the Orleans dashboard accesses by reflection and that are not in Roots.xml. -->
 <Directives>
   <Application>
-    <!-- Its routes get the parameters of a query by the conversions of this type. -->
+    <!-- The dashboard's routes bind query parameters with this type's conversions. -->
     <Assembly Name="Microsoft.Extensions.Primitives">
       <Type Name="Microsoft.Extensions.Primitives.StringValues" Dynamic="Required All" />
     </Assembly>
-    <!-- Its routes' answers are awaited if their type has these methods. -->
+    <!-- A route's result is awaited only if its type has these methods. -->
     <Assembly Name="System.Private.CoreLib">
       <Type Name="System.Threading.Tasks.Task`1[[Microsoft.AspNetCore.Http.IResult,Microsoft.AspNetCore.Http.Abstractions]]">
         <Method Name="GetAwaiter" Dynamic="Required All" />
       </Type>
       <Type Name="System.Runtime.CompilerServices.TaskAwaiter`1[[Microsoft.AspNetCore.Http.IResult,Microsoft.AspNetCore.Http.Abstractions]]" Dynamic="Required All" />
     </Assembly>
-    <!-- Its counters have a queue of numbers. To write one, System.Text.Json looks for how to make one. -->
+    <!-- The dashboard's counters contain a queue of numbers. System.Text.Json looks up its constructor even to serialize it. -->
     <Assembly Name="System.Collections.Immutable">
       <Type Name="System.Collections.Immutable.ImmutableQueue">
         <Method Name="CreateRange" Dynamic="Required All">
@@ -20,7 +20,7 @@
         </Method>
       </Type>
     </Assembly>
-    <!-- It reads the silo's life cycle from private fields, and finds a grain's state by a method of the grain factory. -->
+    <!-- The dashboard reads the silo's lifecycle from private fields, and finds a grain's state through a method of the grain factory. -->
     <Assembly Name="Orleans.Core">
       <Type Name="Orleans.GrainFactory" Dynamic="Required All" />
       <Type Name="Orleans.LifecycleSubject" Dynamic="Required All" />

@@ -39,7 +39,7 @@ public sealed class BoltFile : IDisposable
     /// <param name="path">The file.</param>
     /// <param name="length">The length of the database within the file.</param>
     /// <exception cref="BoltDamagedException">The file is not a valid bbolt database.</exception>
-    /// <exception cref="IOException">It cannot be read.</exception>
+    /// <exception cref="IOException">The file cannot be read.</exception>
     public static BoltFile Open(string path, long length)
     {
         var handle = File.OpenHandle(path, options: FileOptions.SequentialScan);

@@ -18,7 +18,7 @@ public interface IMigrationStep
 
     /// <summary>Checks that the store that <see cref="Copy"/> filled is consistent and matches the old one.</summary>
     /// <inheritdoc cref="Copy" path="/param"/>
-    /// <exception cref="InvalidDataException">It does not.</exception>
+    /// <exception cref="InvalidDataException">The new store is inconsistent, or does not match the old one.</exception>
     void Verify(IStoreSnapshot source, IStore target, Action<long> progress);
 
     /// <summary>Decodes a log record that was written together with a store of this format.</summary>

@@ -17,7 +17,7 @@ internal sealed class CleanupWaiters(PublishedViews views, Lock publishing)
     // The reason why bulk deletions have stopped progressing, if they have.
     private Exception? _stopped;
 
-    // It is 1 while a caller waits for a state with no unfinished deletion, so that later deletions cannot starve that caller.
+    // The limit is 1 while a caller waits for a state with no unfinished deletion, so that later deletions cannot starve that caller.
     private int Limit => _settling.Count > 0 ? 1 : MaxUnfinished;
 
     private bool HasCapacity => views.State.Deferred.Count < Limit;

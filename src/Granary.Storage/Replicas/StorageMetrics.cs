@@ -12,7 +12,7 @@ public sealed class StorageMetrics
         var meter = meters.Create(Name);
         Puts = meter.CreateCounter<long>("granary.puts", description: "Keys put.");
 
-        // It only grows; etcd has it as a gauge.
+        // The value only grows, but etcd exports it as a gauge.
         PutBytes = meter.CreateUpDownCounter<long>("granary.put.bytes", "By", "Bytes of keys and values put.");
         Deletes = meter.CreateCounter<long>("granary.deletes", description: "Keys deleted.");
         Hash = meter.CreateHistogram<double>("granary.hash.duration", "s", "Time to compute a hash of all key-values.");

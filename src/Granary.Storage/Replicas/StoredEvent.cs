@@ -40,7 +40,7 @@ public readonly record struct StoredEvent(long Revision, int Sub, bool IsDelete,
         target.LengthAndBytes(key);
     }
 
-    /// <summary>Which key changed.</summary>
+    /// <summary>Returns the key that changed.</summary>
     internal static ReadOnlySpan<byte> ReadKey(ReadOnlySpan<byte> value) => Read(value, out _, out _, out _);
 
     /// <summary>The superseded version in the encoding of <see cref="KeyValueCodec"/>; empty if there was none, or if it is in history.</summary>
@@ -51,7 +51,7 @@ public readonly record struct StoredEvent(long Revision, int Sub, bool IsDelete,
     }
 
     /// <summary>Decodes the event without copying.</summary>
-    /// <returns>Which key changed.</returns>
+    /// <returns>Returns the key that changed.</returns>
     internal static ReadOnlySpan<byte> Read(ReadOnlySpan<byte> value, out bool isDelete, out long previousModRevision, out ReadOnlySpan<byte> previous) =>
         Read(value, out isDelete, out previousModRevision, out _, out previous);
 

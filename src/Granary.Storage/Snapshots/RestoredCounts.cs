@@ -1,6 +1,6 @@
 namespace Granary.Storage.Snapshots;
 
-/// <summary>What a restored state holds.</summary>
+/// <summary>The totals of a restored state.</summary>
 /// <param name="Revision">Its revision.</param>
 /// <param name="CompactedRevision">The oldest readable revision; -1 if the state was never compacted.</param>
 /// <param name="Records">Puts and deletes in the file.</param>

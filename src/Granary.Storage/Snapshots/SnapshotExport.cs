@@ -51,7 +51,7 @@ public sealed class SnapshotExport : IDisposable
 
     public long Revision => _state.Revision;
 
-    /// <param name="view">The state; not needed any more when this returns.</param>
+    /// <param name="view">The state to export. It is no longer needed after this returns.</param>
     /// <param name="member">The member to record in the snapshot.</param>
     /// <param name="space">Where temporary files may be, as large as the data.</param>
     /// <param name="cancellationToken">A token that cancels the operation.</param>

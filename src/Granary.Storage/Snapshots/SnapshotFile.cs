@@ -41,8 +41,8 @@ public sealed class SnapshotFile : IDisposable
 
     public ulong AuthRevision { get; private set; } = 1;
 
-    /// <exception cref="BoltDamagedException">It holds no database.</exception>
-    /// <exception cref="IOException">It cannot be read.</exception>
+    /// <exception cref="BoltDamagedException">The file contains no database.</exception>
+    /// <exception cref="IOException">The file cannot be read.</exception>
     public static SnapshotFile Open(string path)
     {
         var length = new FileInfo(path).Length;
@@ -63,7 +63,7 @@ public sealed class SnapshotFile : IDisposable
     /// <param name="path">The file.</param>
     /// <param name="progress">Called with the number of bytes read since the previous call.</param>
     /// <param name="cancellationToken">A token that cancels the operation.</param>
-    /// <exception cref="SnapshotRefusedException">It does not match, or there is none.</exception>
+    /// <exception cref="SnapshotRefusedException">The hash is missing or does not match.</exception>
     public static void VerifyHash(string path, Action<long>? progress, CancellationToken cancellationToken)
     {
         using var file = File.OpenHandle(path, options: FileOptions.SequentialScan);

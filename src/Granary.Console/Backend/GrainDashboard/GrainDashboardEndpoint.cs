@@ -17,7 +17,7 @@ internal sealed class GrainDashboardEndpoint(ConsoleCalls calls, DashboardSessio
     // Activates the grain.
     private const string State = Root + "/GrainState";
 
-    // Its own page, whose charts and diagrams bring styles with them. Nothing of others is loaded or called.
+    // The dashboard's charts and diagrams use inline styles. The page loads and calls nothing from other origins.
     private const string Policy =
         "default-src 'none'; script-src 'self'; style-src 'self' 'unsafe-inline'; connect-src 'self'; img-src 'self' data:; font-src 'self' data:; "
         + "frame-ancestors 'none'; base-uri 'none'; form-action 'none'";
@@ -26,7 +26,7 @@ internal sealed class GrainDashboardEndpoint(ConsoleCalls calls, DashboardSessio
         "<!doctype html><html lang=\"en\"><meta charset=\"utf-8\"><title>Granary</title><h1>Sign-in required</h1>"
         + "<p>Sign in to <a href=\"../#/cluster\">the console</a> as a user with the root role, and open the dashboard there.</p></html>\n";
 
-    // Its files are read and compressed on first use.
+    // The dashboard's files are read and compressed on first use.
     private readonly Lazy<RequestDelegate> _pages = new(() => Pages(services));
 
     public static bool Owns(string path) => path == Root || path.StartsWith(Root + "/", StringComparison.Ordinal);

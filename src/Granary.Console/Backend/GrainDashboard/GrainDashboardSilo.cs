@@ -13,7 +13,7 @@ internal static class GrainDashboardSilo
     /// <param name="isAlone">Whether it is the only silo.</param>
     public static void AddGrainDashboard(this ISiloBuilder silo, bool isAlone)
     {
-        // A stream of the log would go on after its user has signed out.
+        // A log stream would continue after its user has signed out.
         silo.AddDashboard(static dashboard => dashboard.HideTrace = true);
 
         // Orleans enables profiling only once. A silo that joins later, or is notified after one that does not respond, would never start.

@@ -5,8 +5,8 @@ using Orleans.Serialization.Invocation;
 namespace Granary.WebConsole.GrainDashboard;
 
 /// <summary>
-/// The dashboard's profiler in a native server. It asks for the method of the grain's class, which cannot be found there if the interface has generic methods.
-/// It gets the interface's method, whose name is the same.
+/// Adapts the dashboard's profiler to the native server. The profiler looks up the method of the grain's class, which cannot be found there
+/// if the interface has generic methods. It gets the interface's method instead, which has the same name.
 /// </summary>
 /// <param name="profiler">The dashboard's filter.</param>
 internal sealed class ProfilingByInterface(IIncomingGrainCallFilter profiler) : IIncomingGrainCallFilter

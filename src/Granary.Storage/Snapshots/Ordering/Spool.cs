@@ -34,7 +34,7 @@ internal sealed class Spool(TemporarySpace space, int bufferBytes) : IDisposable
         _buffered += bytes.Length;
     }
 
-    /// <exception cref="EndOfStreamException">There are not so many bytes.</exception>
+    /// <exception cref="EndOfStreamException">Fewer bytes remain than were requested.</exception>
     public void Read(Span<byte> target, long offset)
     {
         while (!target.IsEmpty)

@@ -83,7 +83,7 @@ public sealed class MemoryStore : IStore
 
     public void Reclaim(Family family)
     {
-        // What was deleted is already garbage.
+        // Deleted entries are already garbage.
     }
 
     public void Dispose()

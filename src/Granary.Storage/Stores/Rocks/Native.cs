@@ -74,7 +74,7 @@ internal static unsafe partial class Native
     [LibraryImport(Library)]
     public static partial void rocksdb_compact_range_cf_opt(nint database, nint family, nint options, byte* start, nuint startBytes, byte* end, nuint endBytes);
 
-    // Its files.
+    // Lists the database's live files.
     [LibraryImport(Library)]
     public static partial nint rocksdb_livefiles(nint database);
 

@@ -76,7 +76,7 @@ internal sealed class RocksBatch : IStoreBatch, IOrderedChanges, IComparer<Rocks
 
     public void Dispose()
     {
-        // It is managed memory only.
+        // The batch holds only managed memory.
     }
 
     private void Add(Family family, Kind kind, ReadOnlySpan<byte> key, ReadOnlySpan<byte> value)

@@ -41,7 +41,7 @@ internal sealed unsafe class RocksSetup : IDisposable
 
     /// <summary>Opens the database.</summary>
     /// <returns>The native handles of the database and of its families, by their number.</returns>
-    /// <exception cref="RocksException">It cannot be opened.</exception>
+    /// <exception cref="RocksException">The database cannot be opened.</exception>
     public (nint Database, nint[] Families) Open()
     {
         var names = Families.All.Select(static family => (nint)Utf8StringMarshaller.ConvertToUnmanaged(NameOf(family))).ToArray();

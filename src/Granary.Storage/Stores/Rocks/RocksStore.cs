@@ -320,7 +320,7 @@ public sealed unsafe class RocksStore : IStore
     }
 
     /// <summary>Keeps the database open until <see cref="Leave"/>.</summary>
-    /// <exception cref="ObjectDisposedException">It is closed, or about to be.</exception>
+    /// <exception cref="ObjectDisposedException">The store is closed or closing.</exception>
     internal void Enter()
     {
         lock (_closing)
