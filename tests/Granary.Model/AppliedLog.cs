@@ -6,7 +6,9 @@ using Granary.Storage.Replicas;
 
 namespace Granary.Model;
 
-/// <summary>Applies records to a replica as a log would: founded first, each at the next index, each published.</summary>
+/// <summary>
+/// Applies records to a replica as the commit log does: the founding record first, then each at the next index, publishing each.
+/// </summary>
 public sealed class AppliedLog
 {
     private readonly Replica _replica;
@@ -20,7 +22,7 @@ public sealed class AppliedLog
 
     public static TermRecord Founding { get; } = new(1, 33, 11, 22, RangeMap.SplitAt([]));
 
-    /// <summary>Every record as it would stand on disk.</summary>
+    /// <summary>Every record, encoded as it would be on disk.</summary>
     public List<(long Index, byte[] Record)> Records { get; } = [];
 
     public void Apply(LogRecord record)
@@ -32,7 +34,7 @@ public sealed class AppliedLog
         _replica.Publish();
     }
 
-    /// <summary>Decides a request by itself, and applies what came of it.</summary>
+    /// <summary>Evaluates a request as a batch of one, and applies the result.</summary>
     public void Write(IMessage request, CancellationToken cancellationToken)
     {
         using var view = _replica.View();
@@ -41,7 +43,7 @@ public sealed class AppliedLog
         Apply(evaluation);
     }
 
-    /// <summary>Applies what was decided, if it changes anything.</summary>
+    /// <summary>Applies an evaluated batch, if it changes anything.</summary>
     public void Apply(BatchEvaluation evaluation)
     {
         if (!evaluation.IsIdle)

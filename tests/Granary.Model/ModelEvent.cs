@@ -3,5 +3,5 @@ using Granary.Protos;
 
 namespace Granary.Model;
 
-/// <summary>One change in the history; without a pair it is a deletion.</summary>
+/// <summary>One change in the history. A change without a key-value is a deletion.</summary>
 public sealed record ModelEvent(long Revision, ByteString Key, KeyValue? Pair);

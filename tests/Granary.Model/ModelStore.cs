@@ -10,8 +10,8 @@ using SortTarget = Granary.Protos.RangeRequest.Types.SortTarget;
 namespace Granary.Model;
 
 /// <summary>
-/// The keyspace as plainly as it can be said: the whole history is one list, every state is computed from its beginning.
-/// What the product does fast must equal what this does slowly. Shares no code with it but the messages.
+/// The reference model of the keyspace: the whole history is one list, and every state is computed by replaying it from the start. The
+/// product must return the same results. The model shares no code with the product except the protobuf messages.
 /// </summary>
 public sealed class ModelStore
 {
@@ -25,7 +25,7 @@ public sealed class ModelStore
 
     public SortedSet<long> Leases { get; } = [];
 
-    /// <summary>The pairs at a revision, in key order.</summary>
+    /// <summary>The key-values at a revision, in key order.</summary>
     public List<KeyValue> PairsAt(long revision) => [.. Replay(_history.Where(change => change.Revision <= revision)).Values];
 
     public RangeResponse Range(RangeRequest request)
@@ -150,7 +150,7 @@ public sealed class ModelStore
 
     private static int Order(ByteString a, ByteString b) => a.Span.SequenceCompareTo(b.Span);
 
-    /// <summary>One request at work: the state before it and what it has changed so far.</summary>
+    /// <summary>A request being evaluated: the state before it, and its changes so far.</summary>
     private sealed class Work(ModelStore store)
     {
         public List<ModelEvent> Changes { get; } = [];

@@ -3,7 +3,7 @@ using Granary.Mvcc.Errors;
 
 namespace Granary.Model;
 
-/// <summary>An answer or an error, as text that can be compared and read.</summary>
+/// <summary>A response or an error, as readable text that can be compared.</summary>
 public static class Outcome
 {
     public static string Of(Func<IMessage> call)

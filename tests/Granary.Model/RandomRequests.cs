@@ -5,10 +5,12 @@ using Granary.Protos;
 
 namespace Granary.Model;
 
-/// <summary>Requests over few keys, so that they meet: keys that are prefixes of each other and hold the bytes 00 and FF.</summary>
+/// <summary>
+/// Generates requests over few keys, so that they collide. The keys are prefixes of each other and contain the bytes 00 and FF.
+/// </summary>
 public static class RandomRequests
 {
-    /// <summary>What txns are checked against, as by default.</summary>
+    /// <summary>The default limit on the operations of a txn.</summary>
     public const int MaxTxnOps = 128;
 
     private static readonly ByteString[] Keys =
@@ -21,7 +23,7 @@ public static class RandomRequests
 
     public static readonly Gen<ByteString> RangeEnd = Gen.Frequency((3, Gen.Const(ByteString.Empty)), (3, Key), (2, Gen.Const(Bytes(0))));
 
-    // Some are large enough for the store to keep them elsewhere.
+    // Some values are large enough for the store to keep them separately.
     private static readonly Gen<ByteString> Value = Gen.Frequency(
         (2, Gen.Const(ByteString.Empty)), (10, Gen.Byte.Array[1, 4].Select(ByteString.CopyFrom)), (1, Gen.Byte.Select(static b => ByteString.CopyFrom([.. Enumerable.Repeat(b, 1100)]))));
 
@@ -88,7 +90,7 @@ public static class RandomRequests
 
     public static readonly Gen<TxnRequest> Txn = TxnOf(2).Where(txn => RequestChecks.Check(txn, MaxTxnOps) is null);
 
-    /// <summary>Grants and revocations of the two leases that puts name.</summary>
+    /// <summary>Grants and revocations of the two leases that puts refer to.</summary>
     public static readonly Gen<IMessage> LeaseWrite = Gen.Select(Gen.Int[7, 8], Gen.Bool).Select((id, isGrant) =>
         isGrant ? (IMessage)new LeaseGrantRequest { ID = id, TTL = 1000 } : new LeaseRevokeRequest { ID = id });
 
@@ -97,7 +99,7 @@ public static class RandomRequests
 
     public static readonly Gen<IMessage> Write = Gen.Frequency((5, KvWrite), (2, LeaseWrite));
 
-    /// <summary>Whether a txn reads at one of these revisions by its number.</summary>
+    /// <summary>Whether a txn reads at an explicit revision in this interval.</summary>
     public static bool NamesRevision(IMessage request, long first, long last) =>
         request is TxnRequest txn && txn.Success.Concat(txn.Failure).Any(op =>
             (op.RequestRange is { } range && range.Revision >= first && range.Revision <= last)

@@ -5,13 +5,15 @@ using Granary.Protos;
 
 namespace Granary.Model;
 
-/// <summary>Answers a range whose pairs are written as they are read, as large answers are.</summary>
+/// <summary>Evaluates a range request whose key-values are serialized as they are read, as in a large response.</summary>
 public static class WrittenRange
 {
-    /// <param name="request">What to read.</param>
+    /// <param name="request">The range request.</param>
     /// <param name="view">The state.</param>
-    /// <param name="entriesPerStep">Entries that are looked at in one step.</param>
-    /// <param name="stepsBefore">After so many steps writing begins; in a range that can't be written it never does.</param>
+    /// <param name="entriesPerStep">The number of entries scanned in one step.</param>
+    /// <param name="stepsBefore">
+    /// The number of steps before serialization starts. It never starts for a range that does not support it.
+    /// </param>
     public static RangeResponse Run(RangeRequest request, IKeyspaceView view, int entriesPerStep, int stepsBefore)
     {
         using var evaluation = new RangeEvaluation(request, view);

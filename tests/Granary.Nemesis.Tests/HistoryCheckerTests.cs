@@ -2,13 +2,13 @@ using Granary.Nemesis.Tests.Histories;
 
 namespace Granary.Nemesis.Tests;
 
-/// <summary>The checker of histories finds each kind of broken promise, and nothing in a history that keeps them.</summary>
+/// <summary>The history checker finds each kind of violation, and none in a valid history.</summary>
 public sealed class HistoryCheckerTests
 {
     private static readonly Operation.Lock First = new("lock", 0x1a);
     private static readonly Operation.Lock Second = new("lock", 0x1b);
 
-    // What follows changes one thing of this history.
+    // A valid history. Each test changes one thing in it.
     private static readonly History Kept = new(
         [
             At(1, 2, new Operation.Write(["a"], "1"), Yes(2)),

@@ -4,13 +4,15 @@ using Grpc.Net.Client;
 
 namespace Granary.Nemesis.Tests;
 
-/// <summary>The tokens of users, by which everybody calls as one of them. A server that has started since knows none that is older: a new one is got then.</summary>
+/// <summary>
+/// The users' tokens, shared by all clients. A restarted server does not know older tokens, so a new one is then requested.
+/// </summary>
 internal sealed class Logins : IDisposable
 {
-    /// <summary>The user who may do everything.</summary>
+    /// <summary>The user with full access.</summary>
     public const string Root = "root";
 
-    /// <summary>The role of who may do what not everybody may.</summary>
+    /// <summary>The role that grants access to the restricted keys.</summary>
     public const string Role = "editor";
 
     private const string Password = "a password";
@@ -18,13 +20,13 @@ internal sealed class Logins : IDisposable
     private readonly ConcurrentDictionary<string, Metadata> _headers = new();
     private readonly SemaphoreSlim _turn = new(1);
 
-    /// <summary>What a call of a user is sent with.</summary>
+    /// <summary>The metadata for a user's calls.</summary>
     public Metadata Of(string user) => _headers[user];
 
-    /// <summary>Has the server ask everybody who they are from now on.</summary>
-    /// <param name="channel">To a server that asks nobody yet.</param>
-    /// <param name="from">The first of the keys that the user may write and read to whom it is permitted.</param>
-    /// <param name="to">The one behind the last of them.</param>
+    /// <summary>Enables authentication.</summary>
+    /// <param name="channel">A channel to a server on which authentication is still disabled.</param>
+    /// <param name="from">The first key that a permitted user may read and write.</param>
+    /// <param name="to">The exclusive end of that range.</param>
     public async Task Demand(GrpcChannel channel, string from, string to)
     {
         var auth = new Auth.AuthClient(channel);
@@ -41,19 +43,19 @@ internal sealed class Logins : IDisposable
         await Renew(channel, Root, before: null);
     }
 
-    /// <summary>Makes a user who may do nothing yet.</summary>
-    /// <exception cref="RpcException">It may be there or not.</exception>
+    /// <summary>Creates a user without permissions.</summary>
+    /// <exception cref="RpcException">The user may or may not have been created.</exception>
     public async Task Add(GrpcChannel channel, string user, DateTime deadline)
     {
         await new Auth.AuthClient(channel).UserAddAsync(new AuthUserAddRequest { Name = user, Password = Password }, Of(Root), deadline);
         await Renew(channel, user, before: null);
     }
 
-    /// <summary>Gets a new token, unless somebody else has got one since.</summary>
-    /// <param name="channel">To the server that does not know the token.</param>
-    /// <param name="user">Whose token.</param>
-    /// <param name="before">What the call was sent with that was refused; null: there is none.</param>
-    /// <exception cref="RpcException">There is none to be had.</exception>
+    /// <summary>Gets a new token, unless another caller has already done so.</summary>
+    /// <param name="channel">A channel to the server that rejected the token.</param>
+    /// <param name="user">The token's user.</param>
+    /// <param name="before">The metadata of the rejected call; null if there is none.</param>
+    /// <exception cref="RpcException">No token could be obtained.</exception>
     public async Task Renew(GrpcChannel channel, string user, Metadata? before)
     {
         await _turn.WaitAsync();

@@ -4,13 +4,13 @@ using Granary.Nemesis.Tests.Histories;
 
 namespace Granary.Nemesis.Tests;
 
-/// <summary>Random faults befall processes that share a log while clients are at work: every promise of the API is kept to those.</summary>
+/// <summary>Injects random faults into a cluster under client load, and checks that every guarantee of the API holds.</summary>
 public sealed class NemesisTests
 {
     private const int Processes = 3;
     private const int DiskMebibytes = 512;
 
-    // So small that records are cut from the log all the time, and whoever was wiped begins from a base snapshot.
+    // Small enough that the log is truncated constantly, and a wiped member starts from a base snapshot.
     private const string SnapshotBytes = "--postgres-snapshot-bytes=50000";
 
     // A fault can miss: its process may have exited, or leadership may have changed, just before it.
@@ -23,7 +23,7 @@ public sealed class NemesisTests
     // Each round injects every kind of fault once, in random order.
     private static int Rounds => Tier.Count(quick: 1, full: 4, "GRANARY_NEMESIS_ROUNDS");
 
-    // Calls that must be answered between two faults.
+    // The number of calls that must get a response between two faults.
     private static int CallsBetween => Tier.Count(quick: 60, full: 1500);
 
     private static int Seed =>
@@ -71,7 +71,7 @@ public sealed class NemesisTests
             $"seed {seed}, {violations.Count} violations:\n{string.Join('\n', violations.Take(20))}\n{string.Join('\n', group.Servers.Select(static server => $"== {server.Endpoint}\n{server.Log}"))}");
         Assert.All(Enum.GetValues<Fault>(), fault => Assert.True(nemesis.CountOf(fault) > 0, $"seed {seed}: {fault} never struck"));
 
-        // Whatever has happened, it serves again.
+        // The cluster must serve requests again after any fault.
         async Task MustGoOn()
         {
             var before = workload.Answered;

@@ -9,12 +9,12 @@ using LockService = Granary.Protos.Concurrency.Lock;
 
 namespace Granary.Nemesis.Tests;
 
-/// <summary>What a history speaks of, as calls of the API.</summary>
+/// <summary>Sends the operations of a history as API calls.</summary>
 internal sealed class Requests(Logins logins)
 {
     public static readonly TimeSpan Deadline = TimeSpan.FromSeconds(2);
 
-    // Leases that were asked for once: the next time they are renewed.
+    // Leases for which a grant was already requested. Later operations renew them.
     private readonly ConcurrentDictionary<long, byte> _granted = new();
 
     private static ByteString Zero { get; } = ByteString.CopyFrom(0);
@@ -26,7 +26,7 @@ internal sealed class Requests(Logins logins)
     private static List<Pair> Pairs(RangeResponse response) =>
         [.. response.Kvs.Select(static pair => new Pair(pair.Key.ToStringUtf8(), pair.Value.ToStringUtf8(), pair.ModRevision))];
 
-    /// <exception cref="RpcException">There is no answer; what was asked may be done or not.</exception>
+    /// <exception cref="RpcException">There was no response. The operation may or may not have taken effect.</exception>
     public async Task<Answer> Ask(GrpcChannel channel, Operation operation)
     {
         var user = operation.RestrictedUser ?? Logins.Root;
@@ -151,7 +151,8 @@ internal sealed class Requests(Logins logins)
         }
     }
 
-    // A connection that is cut while the first request of a stream is on its way ends some writes with what the wire said, not with a status.
+    // If the connection is cut while a stream's first request is in flight, some writes fail with a transport exception instead of a
+    // status.
     private static async Task Send<T>(IClientStreamWriter<T> requests, T request)
     {
         try
@@ -164,7 +165,7 @@ internal sealed class Requests(Logins logins)
         }
     }
 
-    // A revision that was told and is not known is no answer that may be given: it is no RpcException, and ends the run.
+    // A server must know every revision that it has reported. That error is therefore not an RpcException, and it fails the run.
     private static async Task<Answer> UnlessCompacted(Func<Task<Answer>> ask)
     {
         try

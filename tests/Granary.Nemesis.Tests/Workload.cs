@@ -7,7 +7,9 @@ using Grpc.Net.Client;
 
 namespace Granary.Nemesis.Tests;
 
-/// <summary>Clients that do random calls on servers of one store, one after the other each, and write down what they did and saw.</summary>
+/// <summary>
+/// Clients that each make random sequential calls to the members of one cluster, and record their calls and observations.
+/// </summary>
 internal sealed class Workload : IDisposable
 {
     private const int KeyCount = 8;
@@ -16,18 +18,18 @@ internal sealed class Workload : IDisposable
     private const int Locks = 4;
     private const int RestrictedKeys = 4;
 
-    // How far back somebody reads, or has the history cut, at most.
+    // The maximum number of revisions that a read or a compaction goes back.
     private const int RevisionsBack = 500;
 
-    // A client goes to the next server after so many calls, about: what one has answered the next one must know.
+    // A client moves to the next server after about this many calls: the next server must reflect what the previous one returned.
     private const int CallsPerServer = 10;
 
     private static readonly TimeSpan Ttl = TimeSpan.FromSeconds(5);
 
-    // Between two words of the administrator about a user, at most.
+    // The maximum time between two changes of a user's permission.
     private static readonly TimeSpan Permitted = TimeSpan.FromMilliseconds(400);
 
-    // Between two calls of a client, and after one that failed: the servers are to be at work, not at their limit.
+    // The pause between a client's calls, and after a failed call. The servers should be busy, but not saturated.
     private static readonly TimeSpan Breath = TimeSpan.FromMilliseconds(Tier.Count(quick: 150, full: 2));
     private static readonly TimeSpan LongBreath = TimeSpan.FromMilliseconds(50);
 
@@ -42,7 +44,7 @@ internal sealed class Workload : IDisposable
     private readonly long[] _told = new long[Watchers];
     private int _answered;
 
-    // Who is permitted what not everybody is, and then not.
+    // The user whose permission is repeatedly granted and revoked.
     private string? _user;
 
     public Workload(IReadOnlyList<Server> servers, int seed)
@@ -51,17 +53,17 @@ internal sealed class Workload : IDisposable
         _requests = new Requests(Logins);
     }
 
-    /// <summary>By which all calls are made. There is none before the workload runs.</summary>
+    /// <summary>The tokens for all calls. Empty until the workload runs.</summary>
     public Logins Logins { get; } = new();
 
-    /// <summary>Calls that were answered so far.</summary>
+    /// <summary>The number of calls that got a response so far.</summary>
     public int Answered => Volatile.Read(ref _answered);
 
     /// <summary>
-    /// Goes on until it is told to end. What is in flight then is finished, and whoever watches is told of everything. Answers what all have seen,
-    /// with what the store says of itself.
+    /// Runs until canceled, then finishes the calls in flight and waits until the watchers have received every event. Returns the clients'
+    /// observations together with the store's own log and final state.
     /// </summary>
-    /// <exception cref="TimeoutException">Somebody who watches is not told of it.</exception>
+    /// <exception cref="TimeoutException">A watcher did not receive all events.</exception>
     public async Task<History> Run(CancellationToken ending)
     {
         using (var first = Channels.To(_servers[0].Address))
@@ -90,7 +92,7 @@ internal sealed class Workload : IDisposable
             await observers;
         }
 
-        // A lease may have ended since.
+        // A lease may have expired since.
         var watchers = _watchers.Select(watcher => watcher with { Responses = [.. watcher.Responses.TakeWhile(response => response[^1].Revision <= last.Revision)] }).ToList();
         return new History([.. _calls], [.. watchers.First(static watcher => watcher.Start == 1).Responses.SelectMany(static response => response)], watchers, last.Pairs);
     }
@@ -174,7 +176,7 @@ internal sealed class Workload : IDisposable
                 case < 182:
                     return new Operation.Read(random.Next(4) == 0 ? null : key, Revision: Math.Max(1, newest - random.Next(RevisionsBack)));
                 case < 183:
-                    // Who watches goes on behind what they were told of.
+                    // Watchers resume after the last revision that they received, so it must not be compacted.
                     return new Operation.Compact(Math.Max(1, _told.Min() - random.Next(RevisionsBack)));
                 case < 186 when lease != 0:
                     return new Operation.Write([$"leased-{client}"], value, lease);
@@ -183,7 +185,7 @@ internal sealed class Workload : IDisposable
                 case < 199 when lease != 0:
                     return new Operation.Renew(lease, Ttl);
                 default:
-                    // The one before ends by itself.
+                    // The previous lease expires by itself.
                     (lease, held) = (random.NextInt64(1, long.MaxValue), null);
                     return new Operation.Renew(lease, Ttl);
             }
@@ -213,7 +215,7 @@ internal sealed class Workload : IDisposable
         }
     }
 
-    // Watches from the first revision, and goes on behind the last one that it was told of whenever it is cut off.
+    // Watches from the first revision, and resumes after the last received revision whenever the stream is interrupted.
     private async Task Observe(int watcher, CancellationToken ending)
     {
         List<IReadOnlyList<Change>> responses = [];
@@ -237,7 +239,8 @@ internal sealed class Workload : IDisposable
         _watchers.Add(new Watcher($"watcher {watcher}", 1, responses));
     }
 
-    // Permits a user something and takes it from them in turns. After a call without an answer there is no telling what they may: the next one's turn.
+    // Alternately grants and revokes a user's permission. After a call without a response the permission is unknown, so it moves on to a
+    // new user.
     private async Task Administrate(CancellationToken ending)
     {
         var random = new Random(_seed);
@@ -264,7 +267,7 @@ internal sealed class Workload : IDisposable
         }
     }
 
-    // Null when there was no answer.
+    // Returns null if there was no response.
     private async Task<Answer?> Do(int client, Operation operation, RovingChannel server)
     {
         var start = Now;

@@ -4,23 +4,23 @@ using System.Security.Cryptography.X509Certificates;
 
 namespace Granary.Testing;
 
-/// <summary>A certificate authority for one test, and what it has signed: PEM files in a directory.</summary>
+/// <summary>A CA for one test, and the certificates that it issues, as PEM files in a directory.</summary>
 public sealed class Authority
 {
     private const string ServerAuthentication = "1.3.6.1.5.5.7.3.1";
     private const string ClientAuthentication = "1.3.6.1.5.5.7.3.2";
 
-    // Clocks of a machine and its containers may differ a little.
+    // The clocks of a machine and its containers may differ slightly.
     private static readonly DateTimeOffset From = DateTimeOffset.UtcNow.AddDays(-1);
     private static readonly DateTimeOffset Until = DateTimeOffset.UtcNow.AddDays(1);
 
     private readonly string _directory;
     private readonly X509Certificate2 _certificate;
 
-    /// <param name="directory">Where its files are.</param>
-    /// <param name="name">Its common name, and that of its file.</param>
-    /// <param name="above">Who has signed its certificate; itself if there is nobody.</param>
-    /// <param name="copied">Whose certificate has the same number.</param>
+    /// <param name="directory">The directory for the PEM files.</param>
+    /// <param name="name">The CA's common name, which also names its file.</param>
+    /// <param name="above">The issuer of the CA's certificate; null for a self-signed one.</param>
+    /// <param name="copied">A CA whose serial number this one copies.</param>
     public Authority(string directory, string name, Authority? above = null, Authority? copied = null)
     {
         _directory = directory;
@@ -45,18 +45,18 @@ public sealed class Authority
         File.WriteAllText(CertificateFile, _certificate.ExportCertificatePem());
     }
 
-    /// <summary>What whoever trusts this authority names.</summary>
+    /// <summary>The file that a client or server specifies to trust this CA.</summary>
     public string CertificateFile { get; }
 
-    /// <summary>Signs a certificate for 127.0.0.1, as a server and as a client; returns it and its key.</summary>
-    /// <param name="name">Its common name, and that of its files.</param>
-    /// <param name="host">A host name that it is for besides.</param>
-    /// <param name="isExpired">Whether its time is over.</param>
-    /// <param name="isForClients">Whether it may be shown by clients.</param>
-    /// <param name="hasChain">Whether the authority's own certificate is behind it in its file.</param>
-    /// <param name="namesKey">Whether it says by which key it was signed, and not by whose alone.</param>
+    /// <summary>Issues a server and client certificate for 127.0.0.1, and returns the certificate file and the key file.</summary>
+    /// <param name="name">The certificate's common name, which also names its files.</param>
+    /// <param name="host">An additional host name that the certificate is valid for.</param>
+    /// <param name="isExpired">Whether the certificate has expired.</param>
+    /// <param name="isForClients">Whether the certificate is valid for client authentication.</param>
+    /// <param name="hasChain">Whether the CA's certificate follows it in the file.</param>
+    /// <param name="namesKey">Whether it has an authority key identifier in addition to the issuer's name.</param>
     /// <param name="hasAddress">Whether it is valid for 127.0.0.1.</param>
-    /// <param name="until">When it expires, if not in a day.</param>
+    /// <param name="until">The expiry time; by default, in one day.</param>
     public (string CertificateFile, string KeyFile) Issue(
         string name, string? host = null, bool isExpired = false, bool isForClients = true, bool hasChain = false, bool namesKey = true,
         bool hasAddress = true, DateTimeOffset? until = null)
@@ -89,7 +89,7 @@ public sealed class Authority
         return (certificateFile, keyFile);
     }
 
-    /// <summary>Makes a list of certificates that are revoked; returns its file.</summary>
+    /// <summary>Creates a certificate revocation list, and returns its file.</summary>
     public string Revoke(params string[] certificateFiles)
     {
         var list = new CertificateRevocationListBuilder();

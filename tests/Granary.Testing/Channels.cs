@@ -9,7 +9,7 @@ public static class Channels
 {
     public static GrpcChannel To(string address) => ToAny([address]);
 
-    /// <summary>A channel whose every call goes to one of several servers, by chance.</summary>
+    /// <summary>A channel that sends each call to a random server.</summary>
     public static GrpcChannel ToAny(IReadOnlyList<string> addresses) => GrpcChannel.ForAddress(addresses[0], new GrpcChannelOptions
     {
         HttpHandler = addresses.Count == 1 ? Handler() : new AnyServer(addresses) { InnerHandler = Handler() },
@@ -22,7 +22,7 @@ public static class Channels
 
     private static SocketsHttpHandler Handler() => new() { UseProxy = false, EnableMultipleHttp2Connections = true };
 
-    /// <summary>For calls whose bytes are ours: they come on one HTTP/2 connection, without gRPC's client in between.</summary>
+    /// <summary>A client for handcrafted request bytes. It uses one HTTP/2 connection and bypasses the gRPC client.</summary>
     public static HttpClient RawHttp2(string address) => new(new SocketsHttpHandler { UseProxy = false }, disposeHandler: true)
     {
         BaseAddress = new Uri(address),

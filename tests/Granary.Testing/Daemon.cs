@@ -3,7 +3,7 @@ using System.Diagnostics;
 
 namespace Granary.Testing;
 
-/// <summary>A program that runs until it is ended, and what it has said lately.</summary>
+/// <summary>A long-running child process and its recent output.</summary>
 public sealed class Daemon : IAsyncDisposable
 {
     private const int KeptLines = 500;
@@ -11,7 +11,7 @@ public sealed class Daemon : IAsyncDisposable
     private readonly Process _process;
     private readonly ConcurrentQueue<string> _lines = new();
 
-    /// <param name="process">Started, by <see cref="Tool"/>; its streams are read here.</param>
+    /// <param name="process">A process started by <see cref="Tool"/>. This class reads its output streams.</param>
     public Daemon(Process process)
     {
         _process = process;
@@ -21,12 +21,12 @@ public sealed class Daemon : IAsyncDisposable
         process.BeginErrorReadLine();
     }
 
-    /// <summary>Its last lines.</summary>
+    /// <summary>The last lines of output.</summary>
     public IReadOnlyCollection<string> Lines => _lines;
 
     public bool HasExited => _process.HasExited;
 
-    /// <summary>SIGTERM; returns its exit code when it is gone.</summary>
+    /// <summary>Sends SIGTERM, waits for the process to exit, and returns its exit code.</summary>
     public async Task<int> Stop(CancellationToken cancellationToken)
     {
         Signals.Send(_process, Signals.Terminate);
@@ -34,7 +34,7 @@ public sealed class Daemon : IAsyncDisposable
         return _process.ExitCode;
     }
 
-    /// <summary>SIGKILL, and waits until it is gone.</summary>
+    /// <summary>Sends SIGKILL, and waits for the process to exit.</summary>
     public async Task Kill(CancellationToken cancellationToken)
     {
         if (!HasExited)

@@ -1,6 +1,6 @@
 namespace Granary.Testing;
 
-/// <summary>Where the real etcd is that Granary is compared with.</summary>
+/// <summary>Locates the etcd binaries that Granary is compared with.</summary>
 public static class EtcdBinaries
 {
     private static readonly Lazy<string> Folder = new(Find);

@@ -2,14 +2,14 @@ using Granary.Protos;
 
 namespace Granary.Testing;
 
-/// <summary>Several etcds that are one cluster.</summary>
+/// <summary>A cluster of etcd processes.</summary>
 public sealed class EtcdGroup : IAsyncDisposable
 {
     private EtcdGroup(IReadOnlyList<Server> servers) => Servers = servers;
 
     public IReadOnlyList<Server> Servers { get; }
 
-    /// <summary>Starts them together, since none is ready before most are there.</summary>
+    /// <summary>Starts the members concurrently, because none is ready without a quorum.</summary>
     public static async Task<EtcdGroup> Start(int size, CancellationToken cancellationToken, params string[] flags)
     {
         var members = Enumerable.Range(0, size).Select(static number => (Name: $"member{number}", Peer: $"http://127.0.0.1:{LoopbackPorts.Take()}")).ToList();
@@ -29,7 +29,7 @@ public sealed class EtcdGroup : IAsyncDisposable
         }
     }
 
-    /// <summary>The server that says that it leads; null when none of them does.</summary>
+    /// <summary>The member that reports itself as the leader; null if none does.</summary>
     public async Task<Server?> Leader(CancellationToken cancellationToken)
     {
         foreach (var server in Servers)

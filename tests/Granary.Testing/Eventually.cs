@@ -2,7 +2,7 @@ using System.Diagnostics;
 
 namespace Granary.Testing;
 
-/// <summary>Waits for a condition, never for a time.</summary>
+/// <summary>Polls for a condition, so that tests need no fixed delays.</summary>
 public static class Eventually
 {
     public static async Task Holds(string what, Func<Task<bool>> condition, TimeSpan deadline, CancellationToken cancellationToken)

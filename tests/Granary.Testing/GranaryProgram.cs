@@ -2,13 +2,13 @@ using System.Reflection;
 
 namespace Granary.Testing;
 
-/// <summary>Where the command <c>granary</c> is.</summary>
+/// <summary>Locates the <c>granary</c> executable.</summary>
 public static class GranaryProgram
 {
     /// <summary>The variable that names the program under test.</summary>
     public const string Variable = "GRANARY_SERVER";
 
-    /// <summary>What the solution's build has made. It runs on .NET's runtime, as the tool does, and a program with the server in it.</summary>
+    /// <summary>The output of the solution's build. It runs on the .NET runtime, like the .NET tool and an embedded server.</summary>
     public static string OnRuntime =>
         Existing(typeof(GranaryProgram).Assembly.GetCustomAttributes<AssemblyMetadataAttribute>().Single(static data => data.Key == "GranaryServer").Value!);
 

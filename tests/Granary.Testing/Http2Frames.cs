@@ -3,7 +3,7 @@ using System.Text;
 
 namespace Granary.Testing;
 
-/// <summary>Frames of HTTP/2, allowed or not.</summary>
+/// <summary>Builds HTTP/2 frames, valid or not.</summary>
 public static class Http2Frames
 {
     public const int FrameHeaderBytes = 9;
@@ -20,16 +20,16 @@ public static class Http2Frames
     public const byte EndStream = 1;
     public const byte EndHeaders = 4;
 
-    /// <summary>The header that was put into the server's table last.</summary>
+    /// <summary>Refers to the newest entry of the server's HPACK dynamic table.</summary>
     public const byte NewestOfTable = 0x80 | 62;
 
     public static readonly byte[] Preface = Encoding.ASCII.GetBytes("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n");
 
-    // The setting of a stream's first window.
+    // The ID of SETTINGS_INITIAL_WINDOW_SIZE.
     private const ushort InitialWindow = 4;
 
-    /// <summary>How a connection begins.</summary>
-    /// <param name="window">How much the server may send on a stream.</param>
+    /// <summary>The client's connection preface.</summary>
+    /// <param name="window">The initial flow-control window for the server's data on each stream.</param>
     public static byte[] Beginning(int window)
     {
         var settings = new byte[6];
@@ -49,20 +49,20 @@ public static class Http2Frames
         return frame;
     }
 
-    /// <summary>The headers of a gRPC call, written out in full.</summary>
+    /// <summary>The headers of a gRPC call, as HPACK literals.</summary>
     public static byte[] CallHeaders(string path) =>
     [
         .. Header(":method", "POST"), .. Header(":scheme", "http"), .. Header(":path", path), .. Header(":authority", "x"),
         .. Header("content-type", "application/grpc"), .. Header("te", "trailers"),
     ];
 
-    /// <summary>One header.</summary>
-    /// <param name="name">Its name.</param>
-    /// <param name="value">Its value.</param>
-    /// <param name="kept">Whether the server is to put it into its table.</param>
+    /// <summary>Encodes one header as an HPACK literal.</summary>
+    /// <param name="name">The header's name.</param>
+    /// <param name="value">The header's value.</param>
+    /// <param name="kept">Whether the server should add the header to its dynamic table.</param>
     public static byte[] Header(string name, string value, bool kept = false) => [kept ? (byte)0x40 : (byte)0, .. Literal(name), .. Literal(value)];
 
-    // A length of seven bits, or more in bytes behind it.
+    // The length has a 7-bit prefix, with continuation bytes for larger values.
     private static byte[] Literal(string text)
     {
         var bytes = Encoding.Latin1.GetBytes(text);

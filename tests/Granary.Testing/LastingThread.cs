@@ -3,8 +3,8 @@ using System.Collections.Concurrent;
 namespace Granary.Testing;
 
 /// <summary>
-/// A thread that lives as long as the process. Linux ends a child that asked for it when the thread that started it ends, not the process,
-/// and threads of the pool end when they have nothing to do.
+/// A thread that lives as long as the process. Linux sends a child its parent-death signal when the thread that started it exits, not the
+/// process, and thread pool threads exit when idle.
 /// </summary>
 internal static class LastingThread
 {

@@ -3,15 +3,14 @@ using System.Net.Sockets;
 
 namespace Granary.Testing;
 
-/// <summary>Hands out loopback ports that nobody listens on, each once, also to suites that run at the same time.</summary>
+/// <summary>Allocates unused loopback ports. Each is allocated only once, even across suites that run concurrently.</summary>
 public static class LoopbackPorts
 {
-    // Below the range from which the kernel takes ports for outgoing connections: a server that is down for a restart
-    // would otherwise find its port taken by some client.
+    // Below the kernel's ephemeral port range. Otherwise a client could take the port of a server that is restarting.
     private const int First = 20_000;
     private const int Last = 32_000;
 
-    // A server may begin to listen long after it was given its port, or be down for a while: until this process ends the file says that it is taken.
+    // A server may start listening long after it got its port, or be down for a while. A file reserves the port until this process exits.
     private static readonly string Folder = Directory.CreateDirectory(Path.Combine(Path.GetTempPath(), "granary-test-ports")).FullName;
 
     private static readonly List<FileStream> Given = [];

@@ -1,11 +1,11 @@
 namespace Granary.Testing;
 
-/// <summary>What a server answers to plain HTTP.</summary>
+/// <summary>Sends plain HTTP requests to a server.</summary>
 public static class PlainHttp
 {
     private static readonly HttpClient Client = new();
 
-    /// <summary>The body, whatever the status.</summary>
+    /// <summary>Returns the response body, regardless of the status.</summary>
     public static async Task<string> Get(string url, CancellationToken cancellationToken)
     {
         using var response = await Client.GetAsync(url, cancellationToken);

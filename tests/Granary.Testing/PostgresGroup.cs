@@ -1,8 +1,8 @@
 namespace Granary.Testing;
 
 /// <summary>
-/// Processes that share a log in a PostgreSQL of their own. With wires, each has one to it, and one from the others, that can be cut. With disks,
-/// each has a small one for itself, that can be filled.
+/// A Granary cluster with its own PostgreSQL server. Optionally, each member has one proxy for its database connections and one for
+/// incoming peer connections, which a test can cut, and a small disk, which a test can fill.
 /// </summary>
 public sealed class PostgresGroup : IAsyncDisposable
 {
@@ -27,14 +27,16 @@ public sealed class PostgresGroup : IAsyncDisposable
 
     public IReadOnlyList<Server> Servers => _servers;
 
-    /// <summary>Starts them one after the other; each is ready before the next.</summary>
-    /// <param name="size">How many.</param>
-    /// <param name="hasWires">False where speed is measured: a wire costs time, and the CPU of whoever measures.</param>
-    /// <param name="cancellationToken">Gives up.</param>
+    /// <summary>Starts the members one at a time, waiting for each to be ready.</summary>
+    /// <param name="size">The number of members.</param>
+    /// <param name="hasWires">
+    /// Whether connections pass through proxies. Pass false in benchmarks: a proxy adds latency and uses the measuring process's CPU.
+    /// </param>
+    /// <param name="cancellationToken">A token that cancels the operation.</param>
     public static Task<PostgresGroup> Start(int size, bool hasWires, CancellationToken cancellationToken) =>
         Start(size, hasWires, diskMebibytes: null, cancellationToken);
 
-    /// <summary>Starts them on disks of this size, null: on the machine's own, with more flags.</summary>
+    /// <summary>Starts the members with extra flags, on disks of the given size, or on the machine's disk if the size is null.</summary>
     public static async Task<PostgresGroup> Start(int size, bool hasWires, int? diskMebibytes, CancellationToken cancellationToken, params string[] flags)
     {
         var group = new PostgresGroup(await PostgresServer.Start(cancellationToken), hasWires, diskMebibytes, flags);
@@ -54,7 +56,7 @@ public sealed class PostgresGroup : IAsyncDisposable
         }
     }
 
-    /// <summary>Starts another one, and returns when it is ready.</summary>
+    /// <summary>Starts another member, and returns when it is ready.</summary>
     public async Task<Server> Grow(CancellationToken cancellationToken)
     {
         var peerPort = LoopbackPorts.Take();
@@ -77,16 +79,16 @@ public sealed class PostgresGroup : IAsyncDisposable
         return server;
     }
 
-    /// <summary>Between a server and the database.</summary>
+    /// <summary>The proxy between a member and the database.</summary>
     public TcpProxy WireOf(Server server) => _wires[_servers.IndexOf(server)];
 
-    /// <summary>Between the other servers and one, for what they say to it.</summary>
+    /// <summary>The proxy for the other members' connections to a member.</summary>
     public TcpProxy PeerWireOf(Server server) => _peerWires[_servers.IndexOf(server)];
 
-    /// <summary>What a server's data directory is on.</summary>
+    /// <summary>The disk that holds a member's data directory.</summary>
     public SmallDisk DiskOf(Server server) => _disks[_servers.IndexOf(server)];
 
-    /// <summary>The server that runs and leads by what the database says; null when none of them does.</summary>
+    /// <summary>The running member that the database records as the leader; null if there is none.</summary>
     public async Task<Server?> Leader(CancellationToken cancellationToken)
     {
         foreach (var server in _servers)
@@ -100,7 +102,7 @@ public sealed class PostgresGroup : IAsyncDisposable
         return null;
     }
 
-    /// <summary>The server that leads, as soon as there is one.</summary>
+    /// <summary>Waits for a leader, and returns it.</summary>
     public async Task<Server> AwaitLeader(TimeSpan deadline, CancellationToken cancellationToken)
     {
         Server? leader = null;

@@ -4,7 +4,10 @@ using Npgsql;
 
 namespace Granary.Testing;
 
-/// <summary>One PostgreSQL as a child process, on a loopback port and a data directory of its own. It refuses to run as root, and so runs as nobody then.</summary>
+/// <summary>
+/// A PostgreSQL child process with its own loopback port and data directory. PostgreSQL refuses to run as root, so under root it runs as
+/// the user <c>nobody</c>.
+/// </summary>
 public sealed class PostgresServer : IAsyncDisposable
 {
     private static readonly TimeSpan Deadline = TimeSpan.FromSeconds(60);
@@ -23,7 +26,7 @@ public sealed class PostgresServer : IAsyncDisposable
 
     private string DataDirectory => Path.Combine(_home, "data");
 
-    /// <summary>How to reach it, at its own port or by way of another.</summary>
+    /// <summary>The connection string for the server's own port, or for another port, such as a proxy's.</summary>
     public string ConnectionString(int? port = null) => $"Host=127.0.0.1;Port={port ?? Port};Username=granary;Database=postgres";
 
     public static Task<PostgresServer> Start(CancellationToken cancellationToken) => Make(
@@ -34,7 +37,7 @@ public sealed class PostgresServer : IAsyncDisposable
         },
         cancellationToken);
 
-    /// <summary>Starts one that lasts as long as this process.</summary>
+    /// <summary>Starts a server that runs until this process exits.</summary>
     public static async Task<PostgresServer> StartForThisProcess()
     {
         var server = await Start(CancellationToken.None);
@@ -43,12 +46,12 @@ public sealed class PostgresServer : IAsyncDisposable
     }
 
     /// <summary>
-    /// Starts another that has all of this one and follows it. From then on this one acknowledges nothing that the other has not on its disk.
-    /// This one is away for a moment.
+    /// Starts a synchronous standby from a copy of this server. From then on, this server acknowledges a commit only once it is on the
+    /// standby's disk. This server is briefly down during the copy.
     /// </summary>
     public async Task<PostgresServer> StartSynchronousStandby(CancellationToken cancellationToken)
     {
-        // PostgreSQL's own program for a copy of one that runs is not there wherever its server is.
+        // pg_basebackup, which could copy a running server, is not installed everywhere that the server is.
         await Kill(cancellationToken);
         var standby = await Make(
             async made =>
@@ -78,7 +81,7 @@ public sealed class PostgresServer : IAsyncDisposable
         await Execute("SELECT pg_reload_conf()", cancellationToken);
     }
 
-    /// <summary>Makes a standby the primary.</summary>
+    /// <summary>Promotes a standby to primary.</summary>
     public async Task Promote(CancellationToken cancellationToken)
     {
         if (await Execute("SELECT pg_promote()", cancellationToken) is not true)
@@ -87,7 +90,7 @@ public sealed class PostgresServer : IAsyncDisposable
         }
     }
 
-    /// <summary>Starts it, and waits until it takes statements.</summary>
+    /// <summary>Starts the server, and waits until it accepts statements.</summary>
     public async Task StartAgain(CancellationToken cancellationToken, params string[] settings)
     {
         _process = Run("postgres", ["-D", DataDirectory, "-h", "127.0.0.1", "-p", Port.ToString(CultureInfo.InvariantCulture), "-k", "", .. settings]);
@@ -113,7 +116,9 @@ public sealed class PostgresServer : IAsyncDisposable
             cancellationToken);
     }
 
-    /// <summary>Ends it at once, all its processes, without anything being written any more (SIGQUIT is what PostgreSQL takes for that).</summary>
+    /// <summary>
+    /// Stops all of the server's processes immediately, without further writes (SIGQUIT, PostgreSQL's immediate shutdown).
+    /// </summary>
     public async Task Kill(CancellationToken cancellationToken)
     {
         if (_process is { } process)
@@ -129,13 +134,13 @@ public sealed class PostgresServer : IAsyncDisposable
         }
     }
 
-    /// <summary>Whether a process leads by what is written here; false when it does not run.</summary>
+    /// <summary>Whether the database records a server as the leader; false if that server is not running.</summary>
     public async Task<bool> IsLedBy(Server server, CancellationToken cancellationToken) =>
         server.IsRunning
         && ((string?)await Execute("SELECT holder FROM granary.leadership", cancellationToken))
             ?.Contains(string.Create(CultureInfo.InvariantCulture, $"process {server.ProcessId})"), StringComparison.Ordinal) is true;
 
-    /// <summary>The silos of a cluster hear that they have taken one for dead (Orleans' status 6) that still runs. It ends within some seconds.</summary>
+    /// <summary>Marks a running silo as dead (Orleans status 6) in the membership table. The silo exits within a few seconds.</summary>
     public Task TakeForDead(Server server, CancellationToken cancellationToken) => Execute(
         $$"""
         UPDATE granary.silo_table SET version = version + 1;
@@ -156,7 +161,7 @@ public sealed class PostgresServer : IAsyncDisposable
         return await command.ExecuteScalarAsync(cancellationToken);
     }
 
-    /// <summary>Makes the tables that Orleans' ADO.NET providers need.</summary>
+    /// <summary>Creates the tables that Orleans' ADO.NET providers need.</summary>
     public async Task MakeAdoNetTables(CancellationToken cancellationToken)
     {
         using var script = new StreamReader(typeof(PostgresServer).Assembly.GetManifestResourceStream("AdoNetTables.sql")!);

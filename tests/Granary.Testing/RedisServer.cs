@@ -3,7 +3,7 @@ using System.Net.Sockets;
 
 namespace Granary.Testing;
 
-/// <summary>One Redis as a child process, which flushes each write before it acknowledges it.</summary>
+/// <summary>A Redis child process that flushes each write to disk before acknowledging it.</summary>
 public sealed class RedisServer : IAsyncDisposable
 {
     private static readonly TimeSpan Deadline = TimeSpan.FromSeconds(30);
@@ -31,7 +31,7 @@ public sealed class RedisServer : IAsyncDisposable
         }
     }
 
-    /// <summary>Starts it with what it has on disk, and waits until it takes connections.</summary>
+    /// <summary>Starts the server on its existing data, and waits until it accepts connections.</summary>
     public async Task StartAgain(CancellationToken cancellationToken)
     {
         _process = Tool.Start(
@@ -42,7 +42,7 @@ public sealed class RedisServer : IAsyncDisposable
         await Eventually.Holds("Redis takes connections", IsReady, Deadline, cancellationToken);
     }
 
-    /// <summary>Ends it by SIGKILL.</summary>
+    /// <summary>Kills the server with SIGKILL.</summary>
     public async Task Kill(CancellationToken cancellationToken)
     {
         if (_process is { } process)

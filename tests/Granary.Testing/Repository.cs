@@ -2,14 +2,16 @@ using System.Diagnostics;
 
 namespace Granary.Testing;
 
-/// <summary>The files of this project, and the programs that its scripts find.</summary>
+/// <summary>Locates the repository's files, and the programs that its scripts find.</summary>
 public static class Repository
 {
     /// <summary>The folder that holds the solution.</summary>
     public static string Root { get; } = Find();
 
     /// <summary>Runs one of the scripts in tests/ that find a program; returns the program's path.</summary>
-    /// <exception cref="InvalidOperationException">It is not there and cannot be had; the message says what to install.</exception>
+    /// <exception cref="InvalidOperationException">
+    /// The program is missing and cannot be obtained. The message says what to install.
+    /// </exception>
     public static async Task<string> Tool(string script, CancellationToken cancellationToken)
     {
         using var process = Process.Start(new ProcessStartInfo(Path.Combine(Root, "tests", script)) { RedirectStandardOutput = true, RedirectStandardError = true })!;

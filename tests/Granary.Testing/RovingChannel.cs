@@ -2,7 +2,10 @@ using Grpc.Net.Client;
 
 namespace Granary.Testing;
 
-/// <summary>A channel to one of several servers, and to the next one when that does not answer. A new one: an old one waits ever longer before it connects again.</summary>
+/// <summary>
+/// A channel to one of several servers that moves to the next when the current one does not respond. Each move creates a new channel,
+/// because an old one has an ever longer reconnect backoff.
+/// </summary>
 public sealed class RovingChannel(IReadOnlyList<Server> servers, int first) : IDisposable
 {
     private int _target = first;

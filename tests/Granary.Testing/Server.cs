@@ -6,23 +6,24 @@ using Grpc.Net.Client;
 namespace Granary.Testing;
 
 /// <summary>
-/// One etcd or Granary as a child process, on a loopback port and a data directory of its own. Both stay the same over restarts;
-/// disposing ends the process and removes the directory.
+/// An etcd or Granary child process with its own loopback port and data directory. Both stay the same across restarts. Disposing kills the
+/// process and removes the directory.
 /// </summary>
 public sealed class Server : IAsyncDisposable
 {
     public const string Name = "one";
 
-    /// <summary>Among the flags of one that shares a log: its silo speaks TLS.</summary>
+    /// <summary>A pseudo-flag that makes a cluster member use TLS between silos.</summary>
     public const string SecurePeers = "(secure peers)";
 
     private const string ReadyWords = "ready to serve client requests";
     private const int KeptLogLines = 20_000;
 
-    // Of how many silos every Granary is whose engine the test does not name; each call goes to one of them by chance.
+    // The number of members of every Granary whose test does not specify an engine. Each call goes to a random member.
     private static readonly int Silos = int.TryParse(Environment.GetEnvironmentVariable("GRANARY_TEST_SILOS"), CultureInfo.InvariantCulture, out var silos) ? silos : 1;
 
-    // Where each of them has its log, in a schema of its own: the same tests for that engine. Several silos have a database of this run if none is named.
+    // The database in which each such Granary keeps its log, in its own schema, so that the same tests cover that engine. If none is
+    // specified, a cluster uses a database started for this run.
     private static readonly Lazy<Task<string?>> Postgres = new(async () =>
         Environment.GetEnvironmentVariable("GRANARY_TEST_POSTGRES") is { Length: > 0 } named ? named
         : Silos > 1 ? (await PostgresServer.StartForThisProcess()).ConnectionString()
@@ -67,28 +68,28 @@ public sealed class Server : IAsyncDisposable
 
     public string Address => $"http://{Endpoint}";
 
-    /// <summary>Where it listens for other members.</summary>
+    /// <summary>The URL on which the server listens for other members.</summary>
     public string PeerAddress => $"{(_flags.Contains(SecurePeers) ? "https" : "http")}://127.0.0.1:{_peerPort}";
 
-    /// <summary>Its name among those that share a log with it.</summary>
+    /// <summary>The server's member name in its cluster.</summary>
     public string MemberName => $"{Name}-{_port}";
 
-    /// <summary>The directory of this server alone, in which its data directory is.</summary>
+    /// <summary>The server's private directory, which contains its data directory.</summary>
     public string Home => _home;
 
     public string DataDirectory => Path.Combine(_home, "data");
 
-    /// <summary>Variables that its process gets beside those of this one.</summary>
+    /// <summary>Environment variables for the server, in addition to those of this process.</summary>
     public IDictionary<string, string> Variables { get; } = new Dictionary<string, string>();
 
-    /// <summary>Whether a Granary's next start is of <see cref="GranaryProgram.OnRuntime"/>, whichever program is under test.</summary>
+    /// <summary>Whether Granary's next start uses <see cref="GranaryProgram.OnRuntime"/>, regardless of the program under test.</summary>
     public bool IsOnRuntime { get; set; }
 
     public GrpcChannel Channel { get; private set; }
 
     public string Log => string.Join('\n', _log);
 
-    /// <exception cref="InvalidOperationException">It does not run.</exception>
+    /// <exception cref="InvalidOperationException">The server is not running.</exception>
     public int ProcessId => _process?.Id ?? throw new InvalidOperationException("The server does not run.");
 
     public bool IsRunning => _process is { HasExited: false };
@@ -108,14 +109,16 @@ public sealed class Server : IAsyncDisposable
         }
     }
 
-    /// <summary>A server that does not run yet, so that something can be put into its data directory before <see cref="StartAgain"/>.</summary>
+    /// <summary>
+    /// Creates a server without starting it, so that a test can prepare its data directory before <see cref="StartAgain"/>.
+    /// </summary>
     public static Server NotStarted(Product product, params string[] flags) => new(product, flags);
 
     /// <summary>
-    /// Starts the stopped or killed process again, same port, same data; returns when it is ready. There is a new channel then: the
-    /// old one would wait a while before it connects again.
+    /// Restarts the stopped or killed process with the same port and data, and returns when it is ready. The channel is replaced, because
+    /// the old one would wait out its reconnect backoff.
     /// </summary>
-    /// <exception cref="InvalidOperationException">It ended before it was ready; the message has its log.</exception>
+    /// <exception cref="InvalidOperationException">The process exited before it was ready. The message includes its log.</exception>
     public async Task StartAgain(CancellationToken cancellationToken)
     {
         var ready = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
@@ -142,7 +145,7 @@ public sealed class Server : IAsyncDisposable
         Channel = Channels.ToAny([Address, .. await StartCompanions(cancellationToken)]);
     }
 
-    /// <summary>Starts the process expecting that it refuses: returns its exit code and what it said.</summary>
+    /// <summary>Starts a process that is expected to refuse to run, and returns its exit code and output.</summary>
     public async Task<(int ExitCode, string Said)> StartExpectingRefusal(CancellationToken cancellationToken)
     {
         var said = new ConcurrentQueue<string>();
@@ -163,7 +166,7 @@ public sealed class Server : IAsyncDisposable
         return (exitCode, string.Join('\n', said));
     }
 
-    /// <summary>SIGKILL, and waits until the process is gone. What was sent before stays; nothing after.</summary>
+    /// <summary>Sends SIGKILL, and waits for the process to exit. Responses that it has already sent are unaffected.</summary>
     public async Task Kill(CancellationToken cancellationToken)
     {
         if (_process is not { } process)
@@ -176,16 +179,16 @@ public sealed class Server : IAsyncDisposable
         Forget(process);
     }
 
-    /// <summary>SIGTERM, and waits until the process is gone; returns its exit code.</summary>
+    /// <summary>Sends SIGTERM, waits for the process to exit, and returns its exit code.</summary>
     public Task<int> Stop(CancellationToken cancellationToken)
     {
         Signals.Send(_process ?? throw new InvalidOperationException("The server does not run."), Signals.Terminate);
         return Ended("SIGTERM", cancellationToken);
     }
 
-    /// <summary>Waits until the process is gone; returns its exit code.</summary>
-    /// <param name="cause">Why it is to end, for the message of the <see cref="TimeoutException"/> if it does not.</param>
-    /// <param name="cancellationToken">Gives up.</param>
+    /// <summary>Waits for the process to exit, and returns its exit code.</summary>
+    /// <param name="cause">Why the process should exit, for the message of the <see cref="TimeoutException"/> if it does not.</param>
+    /// <param name="cancellationToken">A token that cancels the wait.</param>
     public async Task<int> Ended(string cause, CancellationToken cancellationToken)
     {
         var process = _process ?? throw new InvalidOperationException("The server does not run.");
@@ -205,7 +208,9 @@ public sealed class Server : IAsyncDisposable
         return exitCode;
     }
 
-    /// <exception cref="InvalidOperationException">A native Granary has lacked code. Orleans only logs that, and often finds another way.</exception>
+    /// <exception cref="InvalidOperationException">
+    /// A native Granary was missing code. Orleans only logs that, and often falls back to another path.
+    /// </exception>
     public async ValueTask DisposeAsync()
     {
         await Remove();
@@ -227,7 +232,7 @@ public sealed class Server : IAsyncDisposable
         Directory.Delete(_home, recursive: true);
     }
 
-    // Of the database of all tests, if it keeps its log there.
+    // The database shared by all tests, if this server keeps its log there.
     private Task<string?> Database =>
         Product == Product.Granary && !_flags.Any(static flag => flag.StartsWith("--engine", StringComparison.Ordinal)) ? Postgres.Value : Task.FromResult<string?>(null);
 
@@ -325,14 +330,14 @@ public sealed class Server : IAsyncDisposable
             arguments.Add($"{Name}=http://127.0.0.1:{_peerPort}");
         }
 
-        // Who says where to listen has to say how to get there as well: the channel is for the address of our choice.
+        // A test that sets the listen URLs must also connect by itself: the channel uses the address that this class chose.
         string[] listen = _flags.Contains("--listen-client-urls") ? [] : ["--listen-client-urls", Address, "--advertise-client-urls", Address];
         var isShared = _flags.Contains("--engine=postgres");
         string[] engine = database is not null
             ? [
                 "--listen-peer-urls", PeerAddress, "--engine=postgres", $"--postgres={database}", $"--postgres-schema={Schema}",
 
-                // On a busy machine a second may pass without a sign of life, and a call that is under way then ends in another way than etcd's.
+                // On a busy machine a second may pass without a heartbeat, and a call in flight would then fail differently than on etcd.
                 .. _flags.Any(static flag => flag.StartsWith("--election-timeout", StringComparison.Ordinal)) ? (string[])[] : ["--election-timeout=10000"],
             ]
             : isShared && !_flags.Any(static flag => flag.StartsWith("--listen-peer-urls", StringComparison.Ordinal)) ? ["--listen-peer-urls", PeerAddress]

@@ -2,10 +2,10 @@ using System.Globalization;
 
 namespace Granary.Testing;
 
-/// <summary>What a server's process takes of the machine's memory.</summary>
+/// <summary>Measures the memory of a server's process.</summary>
 public static class ServerMemory
 {
-    /// <summary>Starts a server whose garbage does not pile up while a busy machine lets nobody collect it beside the calls.</summary>
+    /// <summary>Starts a server whose garbage does not accumulate when a busy machine starves the background GC.</summary>
     public static async Task<Server> Start(CancellationToken cancellationToken, params string[] flags)
     {
         var server = Server.NotStarted(Product.Granary, flags);
@@ -14,10 +14,10 @@ public static class ServerMemory
         return server;
     }
 
-    /// <summary>Bytes that are resident now.</summary>
+    /// <summary>The current resident bytes.</summary>
     public static long Resident(Server server) => Read(server, "VmRSS");
 
-    /// <summary>Bytes that were resident at most since <see cref="ForgetPeak"/>.</summary>
+    /// <summary>The peak resident bytes since <see cref="ForgetPeak"/>.</summary>
     public static long Peak(Server server) => Read(server, "VmHWM");
 
     public static void ForgetPeak(Server server) => File.WriteAllText($"/proc/{server.ProcessId}/clear_refs", "5");

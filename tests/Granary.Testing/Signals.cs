@@ -3,7 +3,7 @@ using System.Runtime.InteropServices;
 
 namespace Granary.Testing;
 
-/// <summary>Sends a signal to a child process, which .NET itself can only kill.</summary>
+/// <summary>Sends signals to a child process. .NET itself can only kill one.</summary>
 public static class Signals
 {
     public const int Interrupt = 2;
@@ -12,13 +12,13 @@ public static class Signals
 
     public const int Terminate = 15;
 
-    /// <summary>SIGCONT of Linux.</summary>
+    /// <summary>SIGCONT on Linux.</summary>
     public const int Continue = 18;
 
-    /// <summary>SIGSTOP of Linux: stops the process, which is not asked.</summary>
+    /// <summary>SIGSTOP on Linux, which a process cannot catch.</summary>
     public const int StandStill = 19;
 
-    // ESRCH of Linux.
+    // ESRCH on Linux.
     private const int NoSuchProcess = 3;
 
     public static void Send(Process process, int signal) => Send(process.Id, signal);
@@ -31,7 +31,7 @@ public static class Signals
         }
     }
 
-    /// <summary>False when the process is gone.</summary>
+    /// <summary>Returns false if the process has exited.</summary>
     public static bool TrySend(int processId, int signal)
     {
         if (Kill(processId, signal) == 0)

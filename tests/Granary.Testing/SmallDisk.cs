@@ -3,7 +3,7 @@ using System.Runtime.InteropServices;
 namespace Granary.Testing;
 
 /// <summary>
-/// A small file system in memory, mounted over a directory that nobody uses yet. Others fill it and free it again. Takes root's rights.
+/// A small in-memory file system, mounted on an unused directory. A test can fill it and free the space again. Requires root.
 /// </summary>
 public sealed class SmallDisk : IDisposable
 {
@@ -17,7 +17,7 @@ public sealed class SmallDisk : IDisposable
 
     public long FreeBytes => new DriveInfo(_directory).AvailableFreeSpace;
 
-    /// <exception cref="InvalidOperationException">It could not be mounted.</exception>
+    /// <exception cref="InvalidOperationException">The file system could not be mounted.</exception>
     public static SmallDisk Over(string directory, int mebibytes)
     {
         if (Mount("tmpfs", directory, "tmpfs", 0, $"size={mebibytes}m") != 0)
@@ -28,14 +28,14 @@ public sealed class SmallDisk : IDisposable
         return new SmallDisk(directory);
     }
 
-    /// <summary>Fills it by a file that is none of the server's, so that no more than this is free.</summary>
+    /// <summary>Fills the disk with a file that is not the server's, leaving at most the given number of bytes free.</summary>
     public void Fill(long leaving)
     {
         var block = new byte[256 << 10];
         using var file = new FileStream(Filler, FileMode.Append);
         try
         {
-            // The server writes meanwhile: what is free is asked once for each block.
+            // The server writes concurrently, so the free space is checked before each block.
             while (FreeBytes - leaving is > 0 and var tooMuch)
             {
                 file.Write(block, 0, (int)Math.Min(block.Length, tooMuch));
@@ -44,13 +44,13 @@ public sealed class SmallDisk : IDisposable
         }
         catch (IOException)
         {
-            // Full: the server was faster by a little.
+            // The disk is full: the server took the remaining space first.
         }
     }
 
     public void Free() => File.Delete(Filler);
 
-    // The server may still run in there.
+    // The server may still be running on this disk.
     public void Dispose()
     {
         if (Unmount(_directory, Lazily) != 0)

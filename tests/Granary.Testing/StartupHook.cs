@@ -1,8 +1,8 @@
 using Granary.Testing;
 
 /// <summary>
-/// Loaded into a process by DOTNET_STARTUP_HOOKS, which wants this name and no namespace: ends it by an exception that nobody catches, as soon as
-/// a file is there.
+/// Crashes a process with an unhandled exception as soon as a file exists. It is loaded through DOTNET_STARTUP_HOOKS, which requires this
+/// class name and no namespace.
 /// </summary>
 internal static class StartupHook
 {

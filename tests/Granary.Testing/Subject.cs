@@ -1,8 +1,8 @@
 namespace Granary.Testing;
 
 /// <summary>
-/// What is under test. It is Granary; with GRANARY_TEST_SUBJECT=etcd it is a second etcd, against which every comparison must
-/// hold too: that is how the tests are tested.
+/// The product under test: Granary, or a second etcd if GRANARY_TEST_SUBJECT=etcd. Every comparison must also hold between two etcds, which
+/// validates the tests themselves.
 /// </summary>
 public static class Subject
 {

@@ -4,7 +4,9 @@ using System.Net.Sockets;
 
 namespace Granary.Testing;
 
-/// <summary>A wire between clients and a server on loopback that can be cut, in both directions or in one, or made slow.</summary>
+/// <summary>
+/// A loopback TCP proxy between clients and a server. It can cut connections in one or both directions, or slow them down.
+/// </summary>
 public sealed class TcpProxy : IAsyncDisposable
 {
     private const int TricklingBytes = 512;
@@ -26,25 +28,27 @@ public sealed class TcpProxy : IAsyncDisposable
         _accepting = Accept();
     }
 
-    /// <summary>What becomes of what is sent.</summary>
+    /// <summary>How the proxy treats traffic.</summary>
     public enum Wire
     {
-        /// <summary>It arrives.</summary>
+        /// <summary>All data is forwarded.</summary>
         Whole,
 
-        /// <summary>Every connection is closed, and no other is let through.</summary>
+        /// <summary>Every connection is closed, and new ones are refused.</summary>
         Cut,
 
-        /// <summary>Nothing arrives, and nobody is told: as when a cable is pulled.</summary>
+        /// <summary>All data is dropped without closing connections, as when a cable is pulled.</summary>
         Silent,
 
-        /// <summary>What clients send arrives; with the answer the connection is closed.</summary>
+        /// <summary>Client data is forwarded, and the connection is closed when the server responds.</summary>
         CutAtAnswer,
 
-        /// <summary>It arrives in small pieces, one after the other.</summary>
+        /// <summary>Data is forwarded slowly, in small chunks.</summary>
         Trickling,
 
-        /// <summary>The server is told that no more comes over the connections that there are, and its clients are told nothing. Others are whole.</summary>
+        /// <summary>
+        /// The server sees the end of the stream on existing connections, and their clients notice nothing. New connections work normally.
+        /// </summary>
         HalfClosed,
     }
 
@@ -53,7 +57,7 @@ public sealed class TcpProxy : IAsyncDisposable
     /// <summary>The port to which new connections go. Changing it acts like changing a DNS record.</summary>
     public int Target { get; set; }
 
-    /// <summary>Connections that were cut with an answer on them.</summary>
+    /// <summary>The number of connections that were closed with a response in flight.</summary>
     public int AnswersCut { get; private set; }
 
     public static TcpProxy To(int port) => new(port);
@@ -111,7 +115,7 @@ public sealed class TcpProxy : IAsyncDisposable
         }
         catch (Exception exception) when (exception is SocketException or OperationCanceledException or ObjectDisposedException)
         {
-            // Nobody is there.
+            // The server is not listening.
         }
         finally
         {
@@ -148,7 +152,7 @@ public sealed class TcpProxy : IAsyncDisposable
         }
         catch (Exception exception) when (exception is IOException or OperationCanceledException or ObjectDisposedException)
         {
-            // One side has closed it.
+            // One side closed the connection.
         }
     }
 
@@ -168,7 +172,7 @@ public sealed class TcpProxy : IAsyncDisposable
             }
             catch (Exception exception) when (exception is SocketException or ObjectDisposedException)
             {
-                // It is not there yet, or no more.
+                // The socket is not connected yet, or is already closed.
             }
         }
     }

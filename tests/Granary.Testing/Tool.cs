@@ -2,10 +2,10 @@ using System.Diagnostics;
 
 namespace Granary.Testing;
 
-/// <summary>One run of a command line program, to its end.</summary>
-/// <param name="ExitCode">Its exit code.</param>
-/// <param name="Output">What it wrote to standard output.</param>
-/// <param name="Error">What it wrote to standard error.</param>
+/// <summary>The result of a completed run of a command-line program.</summary>
+/// <param name="ExitCode">The exit code.</param>
+/// <param name="Output">The standard output.</param>
+/// <param name="Error">The standard error.</param>
 public sealed record Tool(int ExitCode, string Output, string Error)
 {
     private const string DialTimeout = "--dial-timeout=20s";
@@ -33,17 +33,17 @@ public sealed record Tool(int ExitCode, string Output, string Error)
     public static Task<Tool> Etcdutl(CancellationToken cancellationToken, params string[] arguments) =>
         End(Start(EtcdBinaries.Etcdutl, arguments), cancellationToken);
 
-    /// <summary>Starts the granary command; its streams are to be read.</summary>
+    /// <summary>Starts the granary command. The caller must read its output streams.</summary>
     public static Process StartGranary(params string[] arguments) => StartGranary([], arguments);
 
     /// <inheritdoc cref="StartGranary(string[])"/>
     public static Process StartGranary((string Name, string Value)[] environment, string[] arguments) => Start(GranaryProgram.UnderTest, arguments, environment);
 
-    /// <summary>Starts etcdctl; its streams are to be read.</summary>
+    /// <summary>Starts etcdctl. The caller must read its output streams.</summary>
     public static Process StartEtcdctl(Server server, params string[] arguments) =>
         Start(EtcdBinaries.Etcdctl, [$"--endpoints={server.Endpoint}", .. Timeouts(arguments), .. arguments]);
 
-    /// <summary>Starts any program; its streams are to be read. It knows nothing of an etcd that this process may have been told of.</summary>
+    /// <summary>Starts any program, without this process's etcd environment variables. The caller must read its output streams.</summary>
     public static Process Start(string program, string[] arguments, params (string Name, string Value)[] environment)
     {
         var start = new ProcessStartInfo(program, arguments)
@@ -65,7 +65,7 @@ public sealed record Tool(int ExitCode, string Output, string Error)
         return Process.Start(start)!;
     }
 
-    /// <summary>Gives a started program its input and waits until it has ended; kills it when the caller leaves.</summary>
+    /// <summary>Writes a started program's input, and waits for it to exit. Kills it on cancellation.</summary>
     public static async Task<Tool> End(Process process, CancellationToken cancellationToken, string input = "")
     {
         using (process)
@@ -77,7 +77,7 @@ public sealed record Tool(int ExitCode, string Output, string Error)
             }
             catch (IOException)
             {
-                // It has ended without reading it.
+                // The program exited without reading its input.
             }
 
             var output = process.StandardOutput.ReadToEndAsync(cancellationToken);

@@ -4,7 +4,7 @@ using Granary.Testing;
 
 namespace Granary.Testing;
 
-/// <summary>An etcd and a Granary, which the tests of one project share: each keeps to keys of its own.</summary>
+/// <summary>An etcd and a Granary that the tests of one project share. Each test uses its own keys.</summary>
 public sealed class BothServers : IAsyncLifetime
 {
     private readonly Dictionary<Product, Server> _servers = [];
@@ -12,7 +12,7 @@ public sealed class BothServers : IAsyncLifetime
 
     public Server Of(Product product) => _servers[product];
 
-    /// <summary>What the keys of a test begin with.</summary>
+    /// <summary>Returns a unique key prefix for a test.</summary>
     public string NewPrefix() => $"test-{Interlocked.Increment(ref _number)}/";
 
     public async ValueTask InitializeAsync()

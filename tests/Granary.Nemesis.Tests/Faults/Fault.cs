@@ -1,71 +1,71 @@
 namespace Granary.Nemesis.Tests.Faults;
 
-/// <summary>What befalls a group of servers.</summary>
+/// <summary>The faults that can be injected into a cluster.</summary>
 internal enum Fault
 {
     /// <summary>SIGKILL for the leader.</summary>
     LeaderKilled,
 
-    /// <summary>SIGKILL for one that follows.</summary>
+    /// <summary>SIGKILL for a follower.</summary>
     FollowerKilled,
 
     /// <summary>SIGTERM for the leader.</summary>
     LeaderStopped,
 
-    /// <summary>SIGSTOP for the leader, and SIGCONT a while after.</summary>
+    /// <summary>SIGSTOP for the leader, then SIGCONT after a delay.</summary>
     LeaderPaused,
 
-    /// <summary>SIGSTOP for one that follows, and SIGCONT a while after.</summary>
+    /// <summary>SIGSTOP for a follower, then SIGCONT after a delay.</summary>
     FollowerPaused,
 
-    /// <summary>The leader's connections to the database are cut, and no other is let through for a while.</summary>
+    /// <summary>The leader's database connections are closed, and new ones are refused for a while.</summary>
     LeaderCutOff,
 
-    /// <summary>What the leader and the database send each other is lost for a while, and nobody is told.</summary>
+    /// <summary>Traffic between the leader and the database is silently dropped for a while.</summary>
     LeaderUnheard,
 
-    /// <summary>The database gets what the leader sends; the answer is cut.</summary>
+    /// <summary>The database receives the leader's requests, but the connection is closed at the response.</summary>
     AnswersCut,
 
-    /// <summary>What the leader and the database send each other trickles for a while.</summary>
+    /// <summary>Traffic between the leader and the database is slowed down for a while.</summary>
     LeaderTrickling,
 
-    /// <summary>The database takes the leader's connections for ended, and the leader does not know.</summary>
+    /// <summary>The database sees the leader's connections as closed, but the leader does not.</summary>
     LeaderHalfClosed,
 
-    /// <summary>The others reach the leader no more for a while; what it says itself arrives.</summary>
+    /// <summary>The other members cannot connect to the leader for a while. Its outgoing connections still work.</summary>
     LeaderUnreachable,
 
-    /// <summary>What the others say to the leader is lost for a while, and nobody is told.</summary>
+    /// <summary>Traffic from the other members to the leader is silently dropped for a while.</summary>
     LeaderDeaf,
 
-    /// <summary>The others reach one that follows no more for a while.</summary>
+    /// <summary>The other members cannot connect to a follower for a while.</summary>
     FollowerUnreachable,
 
-    /// <summary>What the others and the leader say to each other trickles for a while.</summary>
+    /// <summary>Traffic between the other members and the leader is slowed down for a while.</summary>
     LeaderSlow,
 
-    /// <summary>One that follows is removed from the cluster, and joins it anew.</summary>
+    /// <summary>A follower is removed from the cluster, and rejoins from scratch.</summary>
     FollowerRemoved,
 
-    /// <summary>The others take the leader for dead, and it runs still.</summary>
+    /// <summary>The leader's silo is declared dead while it is still running.</summary>
     LeaderTakenForDead,
 
-    /// <summary>SIGKILL for one that follows, and it loses its data directory.</summary>
+    /// <summary>SIGKILL for a follower, whose data directory is then deleted.</summary>
     FollowerWiped,
 
-    /// <summary>The leader's disk is full for a while, or nearly.</summary>
+    /// <summary>The leader's disk is full or nearly full for a while.</summary>
     LeaderDiskFull,
 
-    /// <summary>The disk of one that follows is full for a while, or nearly.</summary>
+    /// <summary>A follower's disk is full or nearly full for a while.</summary>
     FollowerDiskFull,
 
-    /// <summary>Leadership is moved to one that follows.</summary>
+    /// <summary>Leadership is transferred to a follower.</summary>
     LeadershipMoved,
 
-    /// <summary>All processes of the database end at once, and it is started again.</summary>
+    /// <summary>All database processes are killed, and the database is restarted.</summary>
     DatabaseKilled,
 
-    /// <summary>SIGKILL for all, and all but one lose their data directories.</summary>
+    /// <summary>SIGKILL for all members. All but one lose their data directories.</summary>
     AllKilledAndWiped,
 }

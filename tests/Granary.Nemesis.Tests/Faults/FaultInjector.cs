@@ -2,14 +2,14 @@ using Grpc.Core;
 
 namespace Granary.Nemesis.Tests.Faults;
 
-/// <summary>Does random harm to a group of servers, one fault after the other, and has it mended after each.</summary>
+/// <summary>Injects random faults into a cluster, one at a time, and repairs the cluster after each.</summary>
 internal sealed class FaultInjector(PostgresGroup group, Logins logins, Random random)
 {
     private static readonly TimeSpan Generous = TimeSpan.FromSeconds(60);
 
     private readonly Dictionary<Fault, int> _counts = [];
 
-    /// <summary>How often each fault has struck.</summary>
+    /// <summary>How often each fault was injected.</summary>
     public string Counts => string.Join(", ", _counts.OrderBy(static pair => pair.Key).Select(static pair => $"{pair.Key} {pair.Value}"));
 
     public int CountOf(Fault fault) => _counts.GetValueOrDefault(fault);
@@ -127,7 +127,7 @@ internal sealed class FaultInjector(PostgresGroup group, Logins logins, Random r
 
     private async Task<bool> Pause(Server server, CancellationToken cancellationToken)
     {
-        // Whoever leads no more ends by itself, which may be now.
+        // A deposed leader exits by itself, so the process may already be gone.
         if (!Signals.TrySend(server.ProcessId, Signals.StandStill))
         {
             return false;
@@ -143,14 +143,14 @@ internal sealed class FaultInjector(PostgresGroup group, Logins logins, Random r
         wire.Set(how);
         await While(cancellationToken);
 
-        // What was lost in a silent wire is not sent again: its connections have to be seen to be dead.
+        // Data that the proxy dropped is not retransmitted, so its connections must be closed.
         wire.Set(TcpProxy.Wire.Cut);
         wire.Set(TcpProxy.Wire.Whole);
     }
 
     private async Task FillDisk(SmallDisk disk, CancellationToken cancellationToken)
     {
-        // To the last byte, or into what is kept free for deletions.
+        // Fills the disk completely, or into the reserve for deletions.
         disk.Fill(random.Next(2) == 0 ? 0 : random.Next(128) << 20);
         await While(cancellationToken);
         disk.Free();
@@ -166,7 +166,7 @@ internal sealed class FaultInjector(PostgresGroup group, Logins logins, Random r
         }
         catch (RpcException) when (!cancellationToken.IsCancellationRequested)
         {
-            // It leads no more, the other one was not there, or it does not know the token.
+            // The server is no longer the leader, the target was unavailable, or the server does not know the token.
             return false;
         }
     }
@@ -180,7 +180,7 @@ internal sealed class FaultInjector(PostgresGroup group, Logins logins, Random r
         }
         catch (RpcException) when (!cancellationToken.IsCancellationRequested)
         {
-            // Nobody knows whether it is removed.
+            // It is unknown whether the member was removed.
             return false;
         }
 
@@ -192,6 +192,6 @@ internal sealed class FaultInjector(PostgresGroup group, Logins logins, Random r
         (await new Protos.Cluster.ClusterClient(server.Channel).MemberListAsync(new MemberListRequest(), logins.Of(Logins.Root), cancellationToken: cancellationToken)).Members
             .SingleOrDefault(one => one.Name == member.MemberName)?.ID ?? throw new RpcException(new Status(StatusCode.NotFound, "removed before, without an answer"));
 
-    // How long a fault lasts: shorter than a lease, or longer.
+    // The duration of a fault, which may be shorter or longer than a lease.
     private Task While(CancellationToken cancellationToken) => Task.Delay(TimeSpan.FromMilliseconds(random.Next(2) == 0 ? random.Next(800) : random.Next(4000)), cancellationToken);
 }

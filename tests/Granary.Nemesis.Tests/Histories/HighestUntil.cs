@@ -1,6 +1,6 @@
 namespace Granary.Nemesis.Tests.Histories;
 
-/// <summary>The highest of the revisions that came until a time.</summary>
+/// <summary>The highest revision observed up to a given time.</summary>
 internal sealed class HighestUntil
 {
     private readonly TimeSpan[] _times;
@@ -17,7 +17,7 @@ internal sealed class HighestUntil
         }
     }
 
-    /// <summary>Zero when there was none.</summary>
+    /// <summary>Returns zero if no revision was observed by then.</summary>
     public long At(TimeSpan time)
     {
         var place = Array.BinarySearch(_times, time);

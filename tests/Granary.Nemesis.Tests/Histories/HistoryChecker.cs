@@ -3,8 +3,8 @@ using System.Runtime.CompilerServices;
 namespace Granary.Nemesis.Tests.Histories;
 
 /// <summary>
-/// Finds what in a history breaks a promise of the API. The log fixes the order of the writes, so each other answer has one right value: no
-/// search for an order is needed. Of what is left open by a call without an answer, both is allowed.
+/// Finds violations of the API's guarantees in a history. The log fixes the order of the writes, so every other response has exactly one
+/// correct value, and no search for a linearization is needed. For a call without a response, both outcomes are allowed.
 /// </summary>
 internal sealed class HistoryChecker
 {
@@ -13,7 +13,7 @@ internal sealed class HistoryChecker
     private readonly List<string> _violations = [];
     private readonly Dictionary<string, Call> _writes = [];
 
-    // Who waits for a lock, or has it, has a key without a value.
+    // A lock's waiters and its holder each have a key without a value.
     private readonly HashSet<string> _lockKeys;
 
     private HistoryChecker(History history)
@@ -23,7 +23,7 @@ internal sealed class HistoryChecker
         _lockKeys = [.. history.Calls.Select(static call => call.Operation).OfType<Operation.Lock>().Select(static wanted => wanted.Key)];
     }
 
-    /// <summary>Every violation, in words; none when all is well.</summary>
+    /// <summary>Returns a description of every violation; empty if there is none.</summary>
     public static IReadOnlyList<string> Violations(History history)
     {
         var checker = new HistoryChecker(history);
@@ -145,7 +145,7 @@ internal sealed class HistoryChecker
         }
     }
 
-    /// <summary>What was before a compaction is gone from then on, and nothing else is.</summary>
+    /// <summary>A compaction removes the history before its revision, and nothing else.</summary>
     private void CheckCompactions()
     {
         var compactions = _history.Calls.Where(static call => call.Operation is Operation.Compact).ToList();
@@ -168,7 +168,7 @@ internal sealed class HistoryChecker
         }
     }
 
-    /// <summary>A lock has one holder at most, from the answer until it is given back or its lease may have ended.</summary>
+    /// <summary>A lock has at most one holder, from the response until the lock is released or its lease may have expired.</summary>
     private void CheckLocks()
     {
         var unlocked = _history.Calls.Where(static call => call.Operation is Operation.Unlock)
@@ -193,7 +193,7 @@ internal sealed class HistoryChecker
         }
     }
 
-    /// <summary>What is permitted is done from then on, and what is not permitted any more is refused.</summary>
+    /// <summary>Requests succeed after a permission is granted, and are denied after it is revoked.</summary>
     private void CheckUsers()
     {
         var permits = new Permits(_history.Calls);
@@ -207,7 +207,7 @@ internal sealed class HistoryChecker
         }
     }
 
-    /// <summary>What began after something had ended is not before it.</summary>
+    /// <summary>A call that started after another one finished is not ordered before it.</summary>
     private void CheckRealTime()
     {
         List<(Call Call, long Revision, bool IsEffective)> placed = [];
@@ -249,7 +249,7 @@ internal sealed class HistoryChecker
             }
         }
 
-        // The first moment at which a state is known to have been there, for each revision.
+        // For each revision, the earliest time at which it is known to have existed.
         var seen = _history.Calls.Where(static call => call.Answer is not null)
             .Select(static call => (call.End, call.Answer!.Revision))
             .Concat([(End: TimeSpan.MaxValue, Revision: long.MaxValue)])

@@ -1,13 +1,16 @@
 namespace Granary.Nemesis.Tests.Histories;
 
-/// <summary>When a user may have been permitted something. Of one user all is asked by one administrator, who asks no more behind a call without an answer.</summary>
+/// <summary>
+/// Tracks when a user may have had permission. One administrator makes all changes for a user, and makes no more after a call without a
+/// response.
+/// </summary>
 internal sealed class Permits(IEnumerable<Call> calls)
 {
     private readonly ILookup<string, Call> _byUser = calls.Where(static call => call.Operation is Operation.Permit)
         .OrderBy(static call => call.Start)
         .ToLookup(static call => ((Operation.Permit)call.Operation).User);
 
-    /// <summary>Whether there was a moment between two at which this may have been so.</summary>
+    /// <summary>Whether the user may have been in the given state at some moment between two times.</summary>
     public bool MayHaveBeen(string user, bool isPermitted, TimeSpan start, TimeSpan end)
     {
         var was = false;

@@ -1,6 +1,6 @@
 namespace Granary.Nemesis.Tests.Histories;
 
-/// <summary>The states that the events of a log make, each to be asked for by its revision.</summary>
+/// <summary>The states that a log's events produce, by revision.</summary>
 internal sealed class Timeline
 {
     private readonly IReadOnlyList<Change> _log;
@@ -8,7 +8,7 @@ internal sealed class Timeline
     private readonly Dictionary<string, List<Change>> _byValue = [];
     private readonly Dictionary<long, List<Change>> _byRevision = [];
 
-    // The pairs after so many events of the log.
+    // The key-values after the events replayed so far.
     private readonly SortedDictionary<string, Pair> _pairs = new(StringComparer.Ordinal);
     private int _passed;
 
@@ -34,17 +34,20 @@ internal sealed class Timeline
     /// <summary>The events of a revision.</summary>
     public IReadOnlyList<Change> At(long revision) => _byRevision.GetValueOrDefault(revision) ?? [];
 
-    /// <summary>The events by which a value was written.</summary>
+    /// <summary>The events that wrote a value.</summary>
     public IReadOnlyList<Change> WritesOf(string value) => _byValue.GetValueOrDefault(value) ?? [];
 
-    /// <summary>The modification revision of a key, 0 if it is not there.</summary>
+    /// <summary>The mod revision of a key; 0 if the key does not exist.</summary>
     public long ModRevision(string key, long revision) =>
         _byKey.TryGetValue(key, out var changes) && Newest(changes, revision) is { Value: not null } change ? change.Revision : 0;
 
     /// <summary>The revision at which a value was written; null if it was not.</summary>
     public long? RevisionOf(string value) => _byValue.TryGetValue(value, out var changes) ? changes[0].Revision : null;
 
-    /// <summary>All pairs, by key, until the next call. Whoever asks for many revisions does it in their order: an older one than before is found from the beginning.</summary>
+    /// <summary>
+    /// All key-values in key order, valid until the next call. Query revisions in ascending order: going back replays the log from the
+    /// start.
+    /// </summary>
     public IReadOnlyCollection<Pair> Pairs(long revision)
     {
         if (_passed > 0 && _log[_passed - 1].Revision > revision)
@@ -69,7 +72,7 @@ internal sealed class Timeline
         return _pairs.Values;
     }
 
-    /// <summary>The pair of a key, if it is there.</summary>
+    /// <summary>The key's key-value, if it exists.</summary>
     public IReadOnlyCollection<Pair> Pairs(long revision, string key) =>
         _byKey.TryGetValue(key, out var changes) && Newest(changes, revision) is { Value: { } value } change ? [new Pair(key, value, change.Revision)] : [];
 

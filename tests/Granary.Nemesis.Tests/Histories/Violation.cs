@@ -3,16 +3,18 @@ using System.Text;
 
 namespace Granary.Nemesis.Tests.Histories;
 
-/// <summary>What is said of a broken promise. It is put into words only if there is one: a history has millions of calls that keep all promises.</summary>
+/// <summary>
+/// The message of a violation. It is formatted only if the check fails, because a history has millions of calls that pass.
+/// </summary>
 [InterpolatedStringHandler]
 internal readonly ref struct Violation
 {
     private readonly StringBuilder? _words;
 
-    /// <param name="literalLength">Of the text around the values.</param>
-    /// <param name="formattedCount">How many values there are.</param>
-    /// <param name="holds">Whether the promise is kept.</param>
-    /// <param name="isWanted">Whether the words are.</param>
+    /// <param name="literalLength">The length of the literal text.</param>
+    /// <param name="formattedCount">The number of interpolated values.</param>
+    /// <param name="holds">Whether the guarantee holds.</param>
+    /// <param name="isWanted">Whether the message should be formatted.</param>
     public Violation(int literalLength, int formattedCount, bool holds, out bool isWanted)
     {
         isWanted = !holds;
