@@ -94,7 +94,7 @@ internal static class BenchCommand
     private static Option<string> Endpoint() =>
         new("--endpoint") { Description = "The server's client URL.", DefaultValueFactory = _ => DefaultEndpoint };
 
-    // The default stands in the description as it can be given: a default of the option is printed as .NET writes it.
+    // The description states the default in the syntax that the option accepts. An option's own default would be printed in .NET's format.
     private static Option<TimeSpan?> Duration(string name, string description, TimeSpan byDefault) => new(name)
     {
         Description = $"{description} [default: {byDefault.TotalSeconds}s]",

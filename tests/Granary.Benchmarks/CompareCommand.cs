@@ -5,7 +5,7 @@ using Granary.Testing;
 
 namespace Granary.Benchmarks;
 
-/// <summary>The commands that compare: etcd and Granary on this machine, in turn.</summary>
+/// <summary>The commands that compare etcd and Granary, in alternating runs on this machine.</summary>
 internal static class CompareCommand
 {
     public static Command CreateCompare()
@@ -186,8 +186,8 @@ internal static class CompareCommand
     {
         Rounds = rounds ?? (quick ? 1 : 5),
 
-        // A server that compiles as it runs is dearer in its first seconds. Under 100 clients that has a quarter of a processor for 15 seconds, and is not what is
-        // compared here.
+        // A JIT-compiled server uses more CPU in its first seconds. With 100 clients, compilation takes a quarter of a CPU for 15 seconds,
+        // which the comparison should exclude.
         Warmup = TimeSpan.FromSeconds(20),
         Duration = TimeSpan.FromSeconds(5),
         RestartKeys = quick ? 200_000 : 1_000_000,

@@ -3,7 +3,7 @@ using System.Globalization;
 
 namespace Granary.Benchmarks;
 
-/// <summary>Durations as people write them: 500ms, 10s, 2m.</summary>
+/// <summary>Human-readable durations: 500ms, 10s, 2m.</summary>
 internal static class Durations
 {
     public static TimeSpan Parse(ArgumentResult result)

@@ -3,7 +3,7 @@ using Granary.Benchmarks.Load;
 
 namespace Granary.Benchmarks;
 
-/// <summary>The options that make a <see cref="KeySpace"/>.</summary>
+/// <summary>The options that define a <see cref="KeySpace"/>.</summary>
 internal sealed class KeySpaceArguments
 {
     private readonly Option<int> _keys = new("--keys") { Description = "Keys in the key space.", DefaultValueFactory = _ => 100_000 };

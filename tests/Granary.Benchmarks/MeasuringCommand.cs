@@ -4,13 +4,13 @@ using Granary.Testing;
 
 namespace Granary.Benchmarks;
 
-/// <summary>What all commands that measure have in common: the Granary under test, and the report.</summary>
+/// <summary>The parts common to all measuring commands: the Granary under test, and the report.</summary>
 internal static class MeasuringCommand
 {
-    /// <param name="name">Of the command.</param>
-    /// <param name="description">For its help.</param>
-    /// <param name="more">Options of its own.</param>
-    /// <param name="run">Measures, shorter if it is told to be quick.</param>
+    /// <param name="name">The command's name.</param>
+    /// <param name="description">The command's help text.</param>
+    /// <param name="more">The command's own options.</param>
+    /// <param name="run">Runs the measurement, in a shorter form if quick mode is requested.</param>
     public static Command Create(string name, string description, Option[] more, Func<ParseResult, bool, Report, CancellationToken, Task> run)
     {
         var granary = new Option<string?>("--granary")
@@ -50,7 +50,7 @@ internal static class MeasuringCommand
     {
         var option = new Option<FileInfo?>(name) { Description = description, HelpName = "FILE" };
 
-        // Nobody is to learn after an hour of measuring that it cannot be written.
+        // Fails now if the file cannot be written, not after an hour of measuring.
         option.Validators.Add(static result =>
         {
             var path = result.Tokens[0].Value;

@@ -16,7 +16,7 @@ internal static class MicroCommand
         var command = new Command("micro", "Micro benchmarks of evaluation and replica.") { filter };
         command.SetAction(parsed =>
         {
-            // In this process: a build of their own would need the sources and minutes.
+            // Runs in-process: a separate build would need the sources and take minutes.
             var artifacts = Path.Combine(Path.GetTempPath(), "granary-micro-results");
             var config = DefaultConfig.Instance
                 .AddJob(Job.ShortRun.WithToolchain(InProcessEmitToolchain.Instance))

@@ -1,6 +1,6 @@
 <linker>
   <!-- The service container rejects every open generic service over a value type, because its code might be missing.
-     Orleans resolves codecs that way, and Roots.xml keeps their code. -->
+       Orleans resolves codecs that way, and Roots.xml keeps their code. -->
   <assembly fullname="Microsoft.Extensions.DependencyInjection">
     <type fullname="Microsoft.Extensions.DependencyInjection.ServiceProvider">
       <method signature="System.Boolean get_VerifyAotCompatibility()" body="stub" value="false" />

@@ -2,7 +2,7 @@ using Granary.Benchmarks.Load;
 
 namespace Granary.Benchmarks.Comparisons;
 
-/// <summary>One workload of the comparison. Its targets are ratios: the least for the rate, the most for the others.</summary>
+/// <summary>One workload of the comparison. Its targets are ratios: a minimum for the throughput, and maximums for the others.</summary>
 internal sealed record Case(string Title, Workload Workload, int Clients)
 {
     public static IReadOnlyList<Case> All { get; } =
@@ -27,7 +27,7 @@ internal sealed record Case(string Title, Workload Workload, int Clients)
 
     public double? RssTarget { get; init; }
 
-    /// <summary>Those whose title begins so.</summary>
+    /// <summary>The cases whose title starts with the given text.</summary>
     public static IReadOnlyList<Case> Beginning(string title) => [.. All.Where(one => one.Title.StartsWith(title, StringComparison.Ordinal))];
 
     /// <summary>Ten clients share a connection, as in etcd's own published runs.</summary>

@@ -5,7 +5,7 @@ using Granary.Testing;
 
 namespace Granary.Benchmarks.Comparisons;
 
-/// <summary>Two client libraries in turn, in this process, against one server: what they do in a second, and what they allocate for it.</summary>
+/// <summary>Compares the throughput and allocations of two client libraries, alternating in this process against one server.</summary>
 internal sealed class ClientComparison(CompareOptions options, Report report) : IDisposable
 {
     private const int Callers = 100;
@@ -22,7 +22,7 @@ internal sealed class ClientComparison(CompareOptions options, Report report) : 
         List<Statistics> ourRounds = [];
         for (var round = 0; round < options.Rounds; round++)
         {
-            // After a watch that was given up, another one of the same client waits for ever.
+            // After a watch is canceled, another watch of the same client hangs.
             using var other = new EtcdClient(server.Address, configureChannelOptions: static options => options.Credentials = Grpc.Core.ChannelCredentials.Insecure);
             otherRounds.Add(new Statistics(
                 await load.Measure(Callers, key => other.PutAsync(Request(key), cancellationToken: cancellationToken), cancellationToken),
@@ -49,7 +49,7 @@ internal sealed class ClientComparison(CompareOptions options, Report report) : 
 
     public void Dispose() => _turn.Dispose();
 
-    // One after the other: its watches share a stream, on which two that begin at once get in each other's way.
+    // Watches start sequentially: this client's watches share a stream, and two that start concurrently interfere with each other.
     private async Task Watch(EtcdClient client, long start, Func<int, bool> told, CancellationToken ending)
     {
         var request = new Etcdserverpb.WatchRequest

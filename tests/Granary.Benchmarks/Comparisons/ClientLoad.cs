@@ -4,7 +4,7 @@ using Granary.Client;
 
 namespace Granary.Benchmarks.Comparisons;
 
-/// <summary>Calls and watches of one client of this process: how many in a second, and what is allocated in the process for one.</summary>
+/// <summary>Measures one client in this process: the rate of its calls and watch events, and the process's allocations for each.</summary>
 internal sealed class ClientLoad(CompareOptions options)
 {
     private const int Keys = 10_000;
@@ -14,7 +14,7 @@ internal sealed class ClientLoad(CompareOptions options)
 
     public static readonly byte[] Value = new byte[256];
 
-    /// <summary>So many callers, each with one call after the other, on keys of its own.</summary>
+    /// <summary>Runs concurrent callers, each making sequential calls on its own keys.</summary>
     public async Task<Rate> Measure(int callers, Func<string, Task> call, CancellationToken cancellationToken)
     {
         using var ending = new CancellationTokenSource();
@@ -41,8 +41,8 @@ internal sealed class ClientLoad(CompareOptions options)
     }
 
     /// <summary>
-    /// Many watches are told the same, from a revision of before on: of what is being written they would be told no faster than that is written. Each counts
-    /// what it is told; true when that was all.
+    /// Many watches receive the same events from a past revision, because live events would arrive no faster than they are written. Each
+    /// watch reports its events to a callback, which returns true once all have arrived.
     /// </summary>
     public static async Task<Rate> Watch(IGranaryClient writer, Func<long, Func<int, bool>, CancellationToken, Task> watch, CancellationToken cancellationToken)
     {
@@ -72,7 +72,7 @@ internal sealed class ClientLoad(CompareOptions options)
             };
         }
 
-        // A watch that only ends when it is given up may end well before it is told anything.
+        // A watch that should run until canceled may fail before it has received any event.
         static async Task Failure(Task watch)
         {
             await watch;
@@ -80,7 +80,7 @@ internal sealed class ClientLoad(CompareOptions options)
         }
     }
 
-    /// <summary>A watch of a Granary client, of what <see cref="Watch"/> writes.</summary>
+    /// <summary>Watches the keys that <see cref="Watch"/> writes, with a Granary client.</summary>
     public static async Task Told(IGranaryClient client, long start, Func<int, bool> told, CancellationToken ending)
     {
         await foreach (var update in client.WatchAsync(KeyRange.Prefix("event/"), new WatchOptions { StartRevision = start }, ending))
@@ -96,7 +96,7 @@ internal sealed class ClientLoad(CompareOptions options)
 
     private static string Key(int number) => string.Create(CultureInfo.InvariantCulture, $"key/{number:D8}");
 
-    /// <param name="PerSecond">How many.</param>
-    /// <param name="Bytes">Allocated for one.</param>
+    /// <param name="PerSecond">Operations per second.</param>
+    /// <param name="Bytes">Bytes allocated per operation.</param>
     internal sealed record Rate(double PerSecond, double Bytes);
 }

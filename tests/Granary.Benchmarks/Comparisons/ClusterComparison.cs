@@ -9,8 +9,9 @@ using Granary.Testing;
 namespace Granary.Benchmarks.Comparisons;
 
 /// <summary>
-/// Three members of etcd beside three silos with a log in PostgreSQL, in turn: puts of many clients at all members, of one at the leader, ranges
-/// at one that follows, how soon a put is told there. And how long a new silo takes to join.
+/// Compares three etcd members with three Granary members on PostgreSQL, in alternating runs: puts by many clients on all members, puts by
+/// one client on the leader, ranges on a follower, and the latency of a watch on a follower. Also measures how long a new member takes to
+/// join.
 /// </summary>
 internal sealed class ClusterComparison(CompareOptions options, int joinKeys, Report report)
 {
@@ -23,7 +24,7 @@ internal sealed class ClusterComparison(CompareOptions options, int joinKeys, Re
 
     private readonly KeySpace _keys = new(Keys, 16, 256, seed: 1);
 
-    /// <summary>Without a round only the joining is measured.</summary>
+    /// <summary>With zero rounds, only the join is measured.</summary>
     public async Task Run(CancellationToken cancellationToken)
     {
         if (options.Rounds > 0)
@@ -72,7 +73,7 @@ internal sealed class ClusterComparison(CompareOptions options, int joinKeys, Re
             Endpoints = [.. servers.Select(static server => new Uri(server.Address))],
             Connections = 12,
 
-            // Each silo compiles the same for itself, on the CPUs that one has to itself in other comparisons.
+            // Each member JIT-compiles the same code, sharing the CPUs that a single server has to itself in other comparisons.
             Warmup = Size * options.Warmup,
         };
         return new Statistics(

@@ -7,7 +7,7 @@ using Granary.Testing;
 
 namespace Granary.Benchmarks.Comparisons;
 
-/// <summary>What a compaction of very much history does to those who put meanwhile, and what it gives back. Granary alone.</summary>
+/// <summary>Measures how compacting a large history affects concurrent puts, and how much space it reclaims. Granary only.</summary>
 internal sealed class CompactionBesideLoad(long pairs, CompareOptions options, Report report)
 {
     private const int Keys = 100_000;
@@ -26,7 +26,7 @@ internal sealed class CompactionBesideLoad(long pairs, CompareOptions options, R
             await Fill.Run(endpoint, keys, cancellationToken);
         }
 
-        // Until the store has sorted its files: that is no compaction of etcd's kind.
+        // Waits for the store's own file compaction, which is unrelated to etcd's history compaction.
         await PacedPuts.Run(endpoint, PutsPerSecond, options.Warmup, cancellationToken);
         var without = await PacedPuts.Run(endpoint, PutsPerSecond, options.Duration, cancellationToken);
         var before = FileBytes(server);

@@ -1,6 +1,6 @@
 namespace Granary.Benchmarks.Comparisons;
 
-/// <summary>How long the comparison takes.</summary>
+/// <summary>The durations and sizes of a comparison.</summary>
 internal sealed record CompareOptions
 {
     public required int Rounds { get; init; }
@@ -9,6 +9,6 @@ internal sealed record CompareOptions
 
     public required TimeSpan Duration { get; init; }
 
-    /// <summary>Keys of the restart.</summary>
+    /// <summary>The number of keys in the restart benchmark.</summary>
     public required int RestartKeys { get; init; }
 }

@@ -1,6 +1,6 @@
 namespace Granary.Benchmarks.Comparisons;
 
-/// <summary>A grain's state as it is compared.</summary>
+/// <summary>The grain state used in the comparison.</summary>
 [GenerateSerializer]
 internal sealed class ComparedState
 {

@@ -9,8 +9,8 @@ using Grpc.Core;
 namespace Granary.Benchmarks.Comparisons;
 
 /// <summary>
-/// Kills the leader of three members of etcd, and of three Granary processes that share a log, again and again, and tells how long clients
-/// wait that know all three. Both elect by their defaults: an election timeout of a second.
+/// Repeatedly kills the leader of a three-member etcd cluster and of a three-member Granary cluster, and reports how long clients that know
+/// all three endpoints wait. Both use the default election timeout of one second.
 /// </summary>
 internal sealed class FailoverComparison(int kills, Report report)
 {
@@ -60,7 +60,7 @@ internal sealed class FailoverComparison(int kills, Report report)
             await Eventually.Holds(
                 "all are served", () => Task.FromResult(clients.Zip(before).All(static pair => pair.First.Answered > pair.Second + 100)), Deadline, cancellationToken);
 
-            // Whoever was started again is at rest by now: leaders do not die one right after the other.
+            // Lets the restarted member settle: real leaders do not fail in quick succession.
             await Task.Delay(Settling, cancellationToken);
             clients.ForEach(static client => client.TakeLongestSilence());
             await leader!.Kill(cancellationToken);
@@ -79,7 +79,7 @@ internal sealed class FailoverComparison(int kills, Report report)
     private static string Told(List<double> silences) =>
         string.Join(' ', silences.Order().Select(static silence => silence.ToString("F0", CultureInfo.InvariantCulture)));
 
-    /// <summary>Puts one after the other, at the server that answered last, else at the next one.</summary>
+    /// <summary>Sends sequential puts to the server that responded last, and moves to the next one on failure.</summary>
     private sealed class Client(IReadOnlyList<Server> servers, int number)
     {
         private int _answered;
@@ -87,7 +87,7 @@ internal sealed class FailoverComparison(int kills, Report report)
 
         public int Answered => Volatile.Read(ref _answered);
 
-        /// <summary>Between two answers, since it was last asked for.</summary>
+        /// <summary>The longest gap between two responses since the previous call.</summary>
         public TimeSpan TakeLongestSilence() => TimeSpan.FromTicks(Interlocked.Exchange(ref _longest, 0));
 
         public async Task Run(CancellationToken ending)

@@ -8,7 +8,7 @@ using program::Granary.Server;
 
 namespace Granary.Benchmarks.Comparisons;
 
-/// <summary>The client of a server's own process beside one by gRPC over loopback, in turn, both in the process of the server.</summary>
+/// <summary>Compares the in-process client with a gRPC client over loopback, alternating, both in the server's process.</summary>
 internal sealed class InClusterComparison(CompareOptions options, Report report)
 {
     private const int Callers = 100;

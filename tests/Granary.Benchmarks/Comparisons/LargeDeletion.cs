@@ -6,7 +6,7 @@ using Granary.Protos;
 
 namespace Granary.Benchmarks.Comparisons;
 
-/// <summary>How long the deletion of very many keys takes, and how long others wait meanwhile; in milliseconds.</summary>
+/// <summary>The duration of a deletion of very many keys, and the slowest concurrent put, in milliseconds.</summary>
 internal sealed record LargeDeletion(double Deleting, double SlowestPut)
 {
     public const int Keys = 100_000;
@@ -15,17 +15,17 @@ internal sealed record LargeDeletion(double Deleting, double SlowestPut)
     private const int Clients = 100;
     private const long TtlSeconds = 3600;
 
-    // Puts are under way before it, and for a while after.
+    // Puts run before the deletion, and for a while after it.
     private static readonly TimeSpan PutsBefore = TimeSpan.FromMilliseconds(500);
     private static readonly TimeSpan PutsAfter = TimeSpan.FromSeconds(1);
 
-    /// <summary>Has a lease with all keys revoked.</summary>
+    /// <summary>Deletes all keys by revoking their lease.</summary>
     public static Task<LargeDeletion> ByLease(Connection[] connections, CancellationToken cancellationToken) => Measure(
         connections,
         async lease => await connections[2].Lease.LeaseRevokeAsync(new LeaseRevokeRequest { ID = lease }, cancellationToken: cancellationToken),
         cancellationToken);
 
-    /// <summary>Has all keys deleted by one range.</summary>
+    /// <summary>Deletes all keys with one range deletion.</summary>
     public static Task<LargeDeletion> ByRange(Connection[] connections, CancellationToken cancellationToken) => Measure(
         connections,
         async _ => await connections[2].Kv.DeleteRangeAsync(
@@ -33,7 +33,9 @@ internal sealed record LargeDeletion(double Deleting, double SlowestPut)
             cancellationToken: cancellationToken),
         cancellationToken);
 
-    /// <summary>Attaches many keys to a lease, then has them deleted at once while one client watches them and another one goes on putting.</summary>
+    /// <summary>
+    /// Attaches many keys to a lease, then deletes them in one request while one client watches them and another keeps putting.
+    /// </summary>
     private static async Task<LargeDeletion> Measure(Connection[] connections, Func<long, Task> delete, CancellationToken cancellationToken)
     {
         var lease = (await connections[0].Lease.LeaseGrantAsync(new LeaseGrantRequest { TTL = TtlSeconds }, cancellationToken: cancellationToken)).ID;

@@ -4,7 +4,9 @@ using Granary.Testing;
 
 namespace Granary.Benchmarks.Comparisons;
 
-/// <summary>Deletions of very many keys at etcd and Granary in turn, each time at a fresh server, beside a client that puts and one that watches.</summary>
+/// <summary>
+/// Compares deletions of very many keys on etcd and Granary, each on a fresh server, with one client putting and one watching.
+/// </summary>
 internal sealed class LargeDeletionComparison(CompareOptions options, Report report)
 {
     private const int Connections = 10;
@@ -32,7 +34,7 @@ internal sealed class LargeDeletionComparison(CompareOptions options, Report rep
         var connections = Connection.Open(new Uri(server.Address), Connections);
         try
         {
-            // The first one is for the runtimes to be warm.
+            // The first run warms up the runtimes.
             await LargeDeletion.ByLease(connections, cancellationToken);
             var others = OthersCpu.Watch(server.ProcessId);
             return new Statistics(

@@ -8,8 +8,8 @@ using Grpc.Core;
 namespace Granary.Benchmarks.Comparisons;
 
 /// <summary>
-/// Leases at etcd and Granary in turn, each time at a fresh server: how fast they are granted, kept alive and revoked, what they
-/// cost in memory, and how long others wait while one with many keys goes.
+/// Compares leases on etcd and Granary, each time on a fresh server: the rates of grants, keep-alives and revocations, the memory per
+/// lease, and how long other calls wait while a lease with many keys is revoked.
 /// </summary>
 internal sealed class LeaseComparison(CompareOptions options, Report report)
 {
@@ -18,11 +18,11 @@ internal sealed class LeaseComparison(CompareOptions options, Report report)
     private const int KeptAliveLeases = 10_000;
     private const int KeepAliveStreams = 20;
 
-    // Requests that are under way on one stream.
+    // The number of requests in flight on one stream.
     private const int KeepAliveWindow = 200;
     private const int LeasesInMemory = 100_000;
 
-    // Longer than all that is measured.
+    // Longer than the whole measurement.
     private const long TtlSeconds = 3600;
 
     private static readonly WriteOptions Buffered = new(WriteFlags.BufferHint);
@@ -57,7 +57,7 @@ internal sealed class LeaseComparison(CompareOptions options, Report report)
         var others = OthersCpu.Watch(server.ProcessId);
         try
         {
-            // Both runtimes are warm before anything is told.
+            // Warms up both runtimes before anything is reported.
             await Revoke(connections, (await Grant(connections, options.Warmup / 3, server.ProcessId, cancellationToken)).Leases, server.ProcessId, cancellationToken);
             var kept = await GrantMany(connections, KeptAliveLeases, cancellationToken);
             await KeepAlive(connections, kept, options.Warmup, server.ProcessId, cancellationToken);
@@ -66,7 +66,7 @@ internal sealed class LeaseComparison(CompareOptions options, Report report)
             var (grants, granted) = await Grant(connections, options.Duration, server.ProcessId, cancellationToken);
             var revokes = await Revoke(connections, granted, server.ProcessId, cancellationToken);
 
-            // The first one is for the runtimes to be warm.
+            // The first run warms up the runtimes.
             await LargeDeletion.ByLease(connections, cancellationToken);
             var byLease = await LargeDeletion.ByLease(connections, cancellationToken);
             var byRange = await LargeDeletion.ByRange(connections, cancellationToken);
@@ -131,7 +131,7 @@ internal sealed class LeaseComparison(CompareOptions options, Report report)
         return watch.Rate(leases.Count);
     }
 
-    /// <summary>Renews all leases over and over, each stream its part of them, with many requests under way.</summary>
+    /// <summary>Renews all leases repeatedly. Each stream renews its part of them, with many requests in flight.</summary>
     private static async Task<Rate> KeepAlive(
         Connection[] connections, IReadOnlyList<long> leases, TimeSpan duration, int processId, CancellationToken cancellationToken)
     {
@@ -149,7 +149,7 @@ internal sealed class LeaseComparison(CompareOptions options, Report report)
                         {
                             await window.WaitAsync(cancellationToken);
 
-                            // As many as may be under way go out together, as those of a client's sweep over its leases do.
+                            // Requests are buffered until the window is full, as in a client's sweep over its leases.
                             stream.RequestStream.WriteOptions = window.CurrentCount > 0 ? Buffered : Sent;
                             await stream.RequestStream.WriteAsync(own[i % own.Length], cancellationToken);
                         }
@@ -176,7 +176,7 @@ internal sealed class LeaseComparison(CompareOptions options, Report report)
         return watch.Rate(renewed.Sum());
     }
 
-    /// <summary>Time, and the server's CPU time, since it was started.</summary>
+    /// <summary>Measures the elapsed time and the server's CPU time from its creation.</summary>
     private sealed record Meter(int ProcessId, TimeSpan Cpu, long Begin)
     {
         public TimeSpan Elapsed => Stopwatch.GetElapsedTime(Begin);

@@ -11,9 +11,9 @@ using HdrHistogram;
 namespace Granary.Benchmarks.Comparisons;
 
 /// <summary>
-/// When leases end, as a client that watches their keys sees it: many of 5 to 60 s, kept alive until all of them live and then a last
-/// time each, beside puts. A lease's time is counted from when its last acknowledged renewal was sent, so what is early is early
-/// beyond doubt, and lateness is told with the client's and the network's own.
+/// Measures when leases expire, as seen by a client that watches their keys. Many leases with TTLs of 5 to 60 s are kept alive until all
+/// are granted, and then renewed one last time each, under a load of puts. A TTL is counted from when the last acknowledged renewal was
+/// sent, so an early expiry is certainly early, and lateness includes the client's and the network's delay.
 /// </summary>
 internal sealed class LeaseLateness(int leases, int putsPerSecond, Report report)
 {
@@ -33,7 +33,7 @@ internal sealed class LeaseLateness(int leases, int putsPerSecond, Report report
 
     private volatile bool _allLive;
 
-    /// <summary>Measures one server; returns how many keys went early.</summary>
+    /// <summary>Measures one server, and returns the number of keys that were deleted early.</summary>
     public async Task<int> Run(Product product, CancellationToken cancellationToken)
     {
         await using var server = await Server.Start(product, cancellationToken);
@@ -94,7 +94,10 @@ internal sealed class LeaseLateness(int leases, int putsPerSecond, Report report
         one.NextRenewal = sent + one.Ticks / 3;
     }
 
-    /// <summary>Sends what is due: a third of the time to live after the one before, and once all live, a last one at its own time.</summary>
+    /// <summary>
+    /// Sends the renewals that are due: a third of the TTL after the previous one and, once all leases are granted, a last one at each
+    /// lease's own time.
+    /// </summary>
     private async Task Renew(AsyncDuplexStreamingCall<LeaseKeepAliveRequest, LeaseKeepAliveResponse>[] streams, CancellationToken cancellationToken)
     {
         using var timer = new PeriodicTimer(SweepInterval);
@@ -146,7 +149,7 @@ internal sealed class LeaseLateness(int leases, int putsPerSecond, Report report
         }
     }
 
-    /// <summary>An open loop until cancelled; returns what was put a second.</summary>
+    /// <summary>An open loop that runs until canceled. Returns the puts per second.</summary>
     private async Task<double> Put(Connection[] connections, CancellationToken cancellationToken)
     {
         var value = ByteString.CopyFrom(new byte[256]);
@@ -199,7 +202,7 @@ internal sealed class LeaseLateness(int leases, int putsPerSecond, Report report
 
     private static ByteString Key(string name) => ByteString.CopyFromUtf8("lease/" + name);
 
-    /// <summary>One lease as the client knows it; moments are timestamps, 0 for never.</summary>
+    /// <summary>The client's state for one lease. Times are timestamps, with 0 for never.</summary>
     private sealed class One(int ttlSeconds)
     {
         private long _nextRenewal;
@@ -212,7 +215,7 @@ internal sealed class LeaseLateness(int leases, int putsPerSecond, Report report
         /// <summary>When the last acknowledged renewal, or the grant, was sent.</summary>
         public long RenewedAt { get; set; }
 
-        /// <summary>When the renewal was sent that is not acknowledged yet.</summary>
+        /// <summary>When the unacknowledged renewal was sent.</summary>
         public long SentAt
         {
             get => Volatile.Read(ref _sentAt);
@@ -225,7 +228,7 @@ internal sealed class LeaseLateness(int leases, int putsPerSecond, Report report
             set => Volatile.Write(ref _nextRenewal, value);
         }
 
-        /// <summary>When it is renewed for the last time.</summary>
+        /// <summary>When the lease is renewed for the last time.</summary>
         public long LastRenewal { get; set; }
 
         public bool IsLast { get; set; }

@@ -4,8 +4,8 @@ using Granary.Testing;
 namespace Granary.Benchmarks.Comparisons;
 
 /// <summary>
-/// A server that takes turns with another one under a load. It is paused between its turns, so that its background work counts against itself. Turns follow each
-/// other within seconds: a machine whose speed changes is the same for both.
+/// A server that alternates with another one under a load. It is paused between its turns, so that its background work counts against
+/// itself. Turns are only seconds apart, so changes in the machine's speed affect both servers equally.
 /// </summary>
 internal sealed class LoadedServer : IAsyncDisposable
 {
@@ -38,7 +38,7 @@ internal sealed class LoadedServer : IAsyncDisposable
     public static async Task<LoadedServer> Start(Product product, Case work, KeySpace keys, CompareOptions options, CancellationToken cancellationToken) =>
         new(await Server.Start(product, cancellationToken, Quota), work, keys, options);
 
-    /// <summary>Measures one turn. Before the first one the server gets all keys, and the load for the time of the warm-up.</summary>
+    /// <summary>Measures one turn. Before the first, the server is filled with all keys and warmed up under the load.</summary>
     public async Task<LoadResult> Turn(CancellationToken cancellationToken)
     {
         Signals.Send(_server.ProcessId, Signals.Continue);

@@ -1,6 +1,6 @@
 namespace Granary.Benchmarks.Comparisons;
 
-/// <summary>The middle of several rounds.</summary>
+/// <summary>The median of several rounds.</summary>
 internal static class Median
 {
     public static double Of<T>(IEnumerable<T> rounds, Func<T, double> figure)

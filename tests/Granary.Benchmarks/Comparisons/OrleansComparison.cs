@@ -17,12 +17,12 @@ using StackExchange.Redis;
 namespace Granary.Benchmarks.Comparisons;
 
 /// <summary>
-/// What Orleans keeps elsewhere, with Redis, with PostgreSQL and with Granary in turn: states, reminders, the directory. Granary is asked by gRPC, as the others are
-/// by their protocols, and then within the cluster.
+/// Compares Orleans providers for Redis, PostgreSQL and Granary: grain state, reminders and the grain directory. Granary is called first
+/// over gRPC, as the others are over their protocols, and then in-process.
 /// </summary>
 internal sealed class OrleansComparison(CompareOptions options, Report report)
 {
-    /// <summary>Measures, and prints a table of each two.</summary>
+    /// <summary>Measures, and prints a table for each pair of providers.</summary>
     public async Task Run(CancellationToken cancellationToken)
     {
         await using var redis = await RedisServer.Start(cancellationToken);
@@ -87,7 +87,7 @@ internal sealed class OrleansComparison(CompareOptions options, Report report)
         silo.AddRedisGrainDirectory(OrleansProviders.Name, entries => entries.ConfigurationOptions = configuration);
     }
 
-    // Of the ADO.NET directory there is no release.
+    // The ADO.NET grain directory has no release.
     private static void AddAdoNet(ISiloBuilder silo, string connection)
     {
         const string Invariant = "Npgsql";

@@ -5,7 +5,7 @@ using Orleans.Storage;
 
 namespace Granary.Benchmarks.Comparisons;
 
-/// <summary>The providers of one silo, called as its grains would have them called.</summary>
+/// <summary>Calls one silo's providers as Orleans does for its grains.</summary>
 internal sealed class OrleansProviders(IGrainStorage storage, IReminderTable reminders, IGrainDirectory? directory, SiloAddress silo, CompareOptions options)
 {
     public const string Name = "compared";
@@ -25,7 +25,7 @@ internal sealed class OrleansProviders(IGrainStorage storage, IReminderTable rem
             directory is null ? null : await load.Measure(Callers, key => Enter(directory, key), cancellationToken));
     }
 
-    // Each grain has its state with the etag of its last write.
+    // Each grain keeps its state with the ETag of its last write.
     private async Task Write(string key)
     {
         var state = _states.GetOrAdd(key, static _ => new GrainState<ComparedState>());

@@ -9,13 +9,13 @@ using Grpc.Core;
 
 namespace Granary.Benchmarks.Comparisons;
 
-/// <summary>Fills etcd and Granary with the same keys, ends them abruptly and in order, and times their way back.</summary>
+/// <summary>Fills etcd and Granary with the same keys, stops them abruptly and gracefully, and times their restart.</summary>
 internal sealed class RestartComparison(CompareOptions options, Report report)
 {
     private static readonly TimeSpan Deadline = TimeSpan.FromMinutes(2);
     private static readonly TimeSpan BetweenAttempts = TimeSpan.FromMilliseconds(2);
 
-    // What a server does behind its first answers still shows in its memory.
+    // Background work after a server's first responses still affects its memory.
     private static readonly TimeSpan Settling = TimeSpan.FromSeconds(3);
 
     public async Task Run(CancellationToken cancellationToken)
@@ -59,9 +59,9 @@ internal sealed class RestartComparison(CompareOptions options, Report report)
         return new Statistics(filling, filledRss, empty, killed, stopping, stopped, diskBytes / (double)(1 << 20));
     }
 
-    /// <param name="server">It does not run.</param>
-    /// <param name="keys">What the server must have; without it any answer will do.</param>
-    /// <param name="cancellationToken">Gives up.</param>
+    /// <param name="server">A stopped server.</param>
+    /// <param name="keys">The keys that the server must have; if null, any response is accepted.</param>
+    /// <param name="cancellationToken">A token that cancels the operation.</param>
     private static async Task<Restart> Start(Server server, KeySpace? keys, CancellationToken cancellationToken)
     {
         using var deadline = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
@@ -81,7 +81,7 @@ internal sealed class RestartComparison(CompareOptions options, Report report)
         var request = new RangeRequest { Key = last ?? Google.Protobuf.ByteString.CopyFromUtf8("none") };
         while (true)
         {
-            // gRPC's client waits longer and longer between its attempts; a bare socket does not.
+            // The gRPC client backs off between connection attempts; a plain socket does not.
             await AcceptsConnections(endpoint, ready, cancellationToken);
             using var connection = new Connection(endpoint);
             try

@@ -3,7 +3,7 @@ using Granary.Testing;
 
 namespace Granary.Benchmarks.Comparisons;
 
-/// <summary>Figures of two, mostly etcd and Granary, measured in turn in several rounds.</summary>
+/// <summary>The results of two subjects, usually etcd and Granary, measured alternately over several rounds.</summary>
 internal sealed class Rounds<T>(IReadOnlyList<T> other, IReadOnlyList<T> ours)
 {
     public IReadOnlyList<T> Other => other;
@@ -13,7 +13,7 @@ internal sealed class Rounds<T>(IReadOnlyList<T> other, IReadOnlyList<T> ours)
     /// <summary>Measures etcd and Granary.</summary>
     public static Task<Rounds<T>> Run(int count, string what, Func<Product, Task<T>> measure) => Run(count, what, Product.Etcd, Product.Granary, measure);
 
-    /// <summary>Measures one after the other, and tells each as it comes.</summary>
+    /// <summary>Measures the subjects alternately, and reports each result as it arrives.</summary>
     public static async Task<Rounds<T>> Run<TSubject>(int count, string what, TSubject other, TSubject ours, Func<TSubject, Task<T>> measure)
     {
         var ofOther = new List<T>();
@@ -34,7 +34,7 @@ internal sealed class Rounds<T>(IReadOnlyList<T> other, IReadOnlyList<T> ours)
         }
     }
 
-    /// <summary>Adds the medians of a figure to a table.</summary>
+    /// <summary>Adds the medians of a metric to a table.</summary>
     public void Row(ComparisonTable table, string name, string format, Better better, Func<T, double> figure, bool isPrincipal = false, double? target = null) =>
         table.Row(name, format, better, Median.Of(other, figure), Median.Of(ours, figure), isPrincipal, target);
 }

@@ -5,7 +5,9 @@ using Granary.Testing;
 
 namespace Granary.Benchmarks.Comparisons;
 
-/// <summary>What very many watchers and very many keys cost puts: a Granary that has them, in turn with one that has not.</summary>
+/// <summary>
+/// Measures how very many watchers and very many keys affect puts, by alternating a Granary that has them with one that does not.
+/// </summary>
 internal sealed class ScaleComparison(CompareOptions options, Report report)
 {
     private const int Streams = 10;

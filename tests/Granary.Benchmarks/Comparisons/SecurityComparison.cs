@@ -7,7 +7,7 @@ using Granary.Testing;
 namespace Granary.Benchmarks.Comparisons;
 
 /// <summary>
-/// What TLS and users cost: one server after the other, each with a plain and a secure port, is loaded by the two in turn; then Granary
+/// Measures the cost of TLS and authentication. Each server has a plain and a secure port, which are loaded alternately. Then Granary runs
 /// without and with authentication, and without and with an audit log.
 /// </summary>
 internal sealed class SecurityComparison(CompareOptions options, Report report)
@@ -24,7 +24,7 @@ internal sealed class SecurityComparison(CompareOptions options, Report report)
     private readonly KeySpace _keys = new(Keys, 16, 256, seed: 1);
 
     /// <param name="only">tls, users or audit; null for all three.</param>
-    /// <param name="cancellationToken">Gives up.</param>
+    /// <param name="cancellationToken">A token that cancels the operation.</param>
     public async Task Run(string? only, CancellationToken cancellationToken)
     {
         if (only is null or "tls")
@@ -118,7 +118,7 @@ internal sealed class SecurityComparison(CompareOptions options, Report report)
                 figures.With.Add(await Measure(await with(), "with"));
             }
 
-            // Of each round's two, which were measured one right after the other: the machine changes its speed in between.
+            // Takes the ratio within each round, whose two runs are adjacent in time: the machine's speed changes between rounds.
             var ratio = Median.Of(figures.Without.Zip(figures.With, static (without, with) => with / without), static ratio => ratio);
             var (plain, secured) = (Median.Of(figures.Without, static figure => figure), Median.Of(figures.With, static figure => figure));
             table.Row($"{who}{workload}", "F0", Better.More, plain, secured, ratio, isPrincipal: true);
@@ -144,7 +144,7 @@ internal sealed class SecurityComparison(CompareOptions options, Report report)
         }
     }
 
-    // Ten keys to a permission, and the key behind them to nobody: no two permissions touch.
+    // Each permission covers ten keys and leaves the next key uncovered, so that no two permissions are adjacent.
     private async Task SetUp(Uri endpoint, CancellationToken cancellationToken)
     {
         using var connection = new Connection(endpoint);

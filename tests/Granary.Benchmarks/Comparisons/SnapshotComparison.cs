@@ -8,14 +8,14 @@ using Grpc.Core;
 namespace Granary.Benchmarks.Comparisons;
 
 /// <summary>
-/// Takes snapshots of etcd and Granary with the same keys, in turn, and restores them: each its own, and the copy of a file of that size
-/// beside it.
+/// Takes snapshots of etcd and Granary with the same keys, alternately, and restores each with its own program. A copy of a file of the
+/// same size is the baseline.
 /// </summary>
 internal sealed class SnapshotComparison(CompareOptions options, Report report)
 {
     private const double Megabyte = 1_000_000;
 
-    // The first ones find a cold runtime and a cold cache.
+    // The first runs have a cold runtime and a cold cache.
     private const int WarmUps = 5;
 
     private static readonly TimeSpan SampleInterval = TimeSpan.FromMilliseconds(5);

@@ -10,7 +10,7 @@ using HdrHistogram;
 
 namespace Granary.Benchmarks.Comparisons;
 
-/// <summary>Watchers at etcd and Granary in turn, each time at a fresh server: latency, fan-out, and what idle watchers cost.</summary>
+/// <summary>Compares watchers on etcd and Granary, each time on a fresh server: latency, fan-out, and the cost of idle watchers.</summary>
 internal sealed class WatchComparison(CompareOptions options, Report report)
 {
     private const int ValueBytes = 256;
@@ -45,7 +45,7 @@ internal sealed class WatchComparison(CompareOptions options, Report report)
         var endpoint = new Uri(server.Address);
         using var writer = new Connection(endpoint);
 
-        // Both runtimes are warm before anything is told.
+        // Warms up both runtimes before anything is reported.
         await Puts(endpoint, options.Warmup, server.ProcessId, cancellationToken);
         await Latency(endpoint, writer, 10, 300, cancellationToken);
         var one = await Latency(endpoint, writer, 1, 2000, cancellationToken);
@@ -79,7 +79,7 @@ internal sealed class WatchComparison(CompareOptions options, Report report)
     private static Task<LoadResult> Puts(Uri endpoint, TimeSpan duration, int processId, CancellationToken cancellationToken) => LoadRun.Run(
         new LoadOptions { Endpoints = [endpoint], Warmup = TimeSpan.FromSeconds(1), Duration = duration, ServerProcessId = processId }, cancellationToken);
 
-    /// <summary>Puts one at a time; from the call of each put until each watcher has its event.</summary>
+    /// <summary>Sends sequential puts, and measures from the start of each put until each watcher has its event.</summary>
     private static async Task<Percentiles> Latency(Uri endpoint, Connection writer, int watchers, int puts, CancellationToken cancellationToken)
     {
         using var connection = new Connection(endpoint);
@@ -112,7 +112,7 @@ internal sealed class WatchComparison(CompareOptions options, Report report)
         return Percentiles.Of(latencies);
     }
 
-    /// <summary>Puts a key that many watch, a few at a time, and counts events until all have come.</summary>
+    /// <summary>Puts a key that has many watchers, a few puts at a time, and counts events until all have arrived.</summary>
     private static async Task<(double EventsPerSecond, double CpuPerEvent)> FanOut(Uri endpoint, int processId, CancellationToken cancellationToken)
     {
         const int Puts = 1_000;

@@ -16,7 +16,7 @@ internal sealed class Connection : IDisposable
     private readonly CallInvoker _invoker;
 
     /// <param name="endpoint">The server.</param>
-    /// <param name="credentials">Who the client is, and whom it trusts.</param>
+    /// <param name="credentials">The client's token and trusted CA.</param>
     public Connection(Uri endpoint, Credentials? credentials = null)
     {
         (_endpoint, _credentials) = (endpoint, credentials);
@@ -54,7 +54,7 @@ internal sealed class Connection : IDisposable
 
     public Auth.AuthClient Auth { get; }
 
-    /// <summary>Another connection to the same server, which takes little of the processor and is for unary calls alone.</summary>
+    /// <summary>Opens another connection to the same server that uses little CPU and supports only unary calls.</summary>
     public DirectCalls Direct() => new(_endpoint, _credentials, _invoker);
 
     public void Dispose() => _channel.Dispose();

@@ -3,9 +3,9 @@ using System.Security.Cryptography.X509Certificates;
 
 namespace Granary.Benchmarks.Load;
 
-/// <summary>By what a client is known to a server, and the server to it.</summary>
-/// <param name="AuthorityFile">PEM file of the authority that the server's certificate is of; null without TLS.</param>
-/// <param name="Token">The token of its user, or null.</param>
+/// <summary>The credentials with which a client and a server authenticate each other.</summary>
+/// <param name="AuthorityFile">The PEM file of the CA that issued the server's certificate; null without TLS.</param>
+/// <param name="Token">The user's token, or null.</param>
 internal sealed record Credentials(string? AuthorityFile = null, string? Token = null)
 {
     public SslClientAuthenticationOptions Tls()

@@ -2,7 +2,7 @@ using Granary.Protos;
 
 namespace Granary.Benchmarks.Load;
 
-/// <summary>Puts every key of a key space once, as fast as the server takes them.</summary>
+/// <summary>Puts every key of a key space once, as fast as the server accepts them.</summary>
 internal static class Fill
 {
     // etcd takes at most 128 operations in a txn.

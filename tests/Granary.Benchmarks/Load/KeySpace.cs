@@ -38,10 +38,12 @@ internal sealed class KeySpace
 
     public int Count { get; }
 
-    /// <summary>Those that together all keys begin with: one for each first digit.</summary>
+    /// <summary>Prefixes that together cover all keys: one for each first digit.</summary>
     public IReadOnlyList<ByteString> Prefixes { get; }
 
-    /// <summary>Makes a key. None is kept: with millions of them the garbage collector would hold up the load, and the server would be blamed.</summary>
+    /// <summary>
+    /// Builds a key. Keys are not cached: with millions of them, garbage collection would stall the load, and the server would be blamed.
+    /// </summary>
     public ByteString Key(int index)
     {
         byte[] key = [.. _firstKey];

@@ -2,7 +2,7 @@ using Granary.Protos;
 
 namespace Granary.Benchmarks.Load;
 
-/// <summary>The leases that the keys of a key space are attached to: one for some keys each, as Kubernetes has it for its events.</summary>
+/// <summary>The leases that a key space's keys are attached to. Several keys share each lease, as Kubernetes events do.</summary>
 internal sealed class LeasesOfKeys
 {
     private const int KeysPerLease = 50;
@@ -15,11 +15,11 @@ internal sealed class LeasesOfKeys
 
     private LeasesOfKeys(int leases) => _leases = new long[leases];
 
-    /// <summary>Grants the leases and puts every key with its own.</summary>
-    /// <param name="connections">Share it.</param>
+    /// <summary>Grants the leases, and puts every key with its lease.</summary>
+    /// <param name="connections">The connections that share the work.</param>
     /// <param name="keys">The keys.</param>
-    /// <param name="revisions">Gets the mod revision of each key.</param>
-    /// <param name="cancellationToken">Gives up.</param>
+    /// <param name="revisions">Receives the mod revision of each key.</param>
+    /// <param name="cancellationToken">A token that cancels the operation.</param>
     public static async Task<LeasesOfKeys> Attach(Connection[] connections, KeySpace keys, long[] revisions, CancellationToken cancellationToken)
     {
         var leases = new LeasesOfKeys((keys.Count + KeysPerLease - 1) / KeysPerLease);

@@ -31,12 +31,12 @@ internal sealed class LoadClient
     private readonly TxnRequest _puts = new();
     private int _pagesLeft;
 
-    /// <param name="calls">Makes its calls.</param>
-    /// <param name="workload">What it does.</param>
-    /// <param name="keys">The keys that it does it with.</param>
-    /// <param name="number">Its own among all clients.</param>
+    /// <param name="calls">The invoker for the client's calls.</param>
+    /// <param name="workload">The workload to run.</param>
+    /// <param name="keys">The keys to use.</param>
+    /// <param name="number">The client's index among all clients.</param>
     /// <param name="revisions">The mod revision of each key, as far as the clients know.</param>
-    /// <param name="leases">To which keys stay attached that are updated; null for none.</param>
+    /// <param name="leases">The leases that updated keys stay attached to; null for none.</param>
     public LoadClient(CallInvoker calls, Workload workload, KeySpace keys, int number, long[] revisions, LeasesOfKeys? leases)
     {
         (_calls, _kv, _workload, _keys, _revisions, _leases) = (calls, new KV.KVClient(calls), workload, keys, revisions, leases);
@@ -50,7 +50,7 @@ internal sealed class LoadClient
     /// <summary>How many updates have succeeded.</summary>
     public long Updates { get; private set; }
 
-    /// <summary>One request and its answer.</summary>
+    /// <summary>Sends one request, and waits for its response.</summary>
     public Task Call(CancellationToken cancellationToken)
     {
         var index = _random.Next(_keys.Count);
@@ -84,13 +84,13 @@ internal sealed class LoadClient
 
     private Task List(int limit, CancellationToken cancellationToken)
     {
-        // From where on there are so many.
+        // Starts at a key that has enough keys after it to fill the limit.
         _list.Key = _keys.Key(_random.Next(Math.Max(1, _keys.Count - limit + 1)));
         _list.Limit = limit;
         return UnreadRange.Call(_calls, _list, cancellationToken);
     }
 
-    // The first page of a list is read as it is now, those that follow at the revision of the first.
+    // The first page of a list is read at the latest revision, and later pages at the revision of the first.
     private async Task NextPage(CancellationToken cancellationToken)
     {
         if (_pagesLeft == 0)
@@ -107,7 +107,7 @@ internal sealed class LoadClient
 
     private async Task PutMany(int index, CancellationToken cancellationToken)
     {
-        // All over the keys, and no key twice: a txn with that is refused.
+        // Spreads the puts over the key space without duplicates, because a txn that puts a key twice is rejected.
         for (var i = 0; i < PutsPerTxn; i++)
         {
             var put = _puts.Success[i].RequestPut;

@@ -1,6 +1,6 @@
 namespace Granary.Benchmarks.Load;
 
-/// <summary>One load: who does what on which keys for how long.</summary>
+/// <summary>The clients, workload, keys and duration of one load.</summary>
 internal sealed record LoadOptions
 {
     /// <summary>The servers between which the connections are divided.</summary>
@@ -17,7 +17,9 @@ internal sealed record LoadOptions
 
     public KeySpace Keys { get; init; } = new(100_000, 16, 256, 1);
 
-    /// <summary>How many such loads the server has had before. Each asks for other keys: those of the last one would be in its caches.</summary>
+    /// <summary>
+    /// The number of earlier loads on this server. Each load requests different keys, because the previous load's keys would be cached.
+    /// </summary>
     public int Turn { get; init; }
 
     public TimeSpan Warmup { get; init; } = TimeSpan.FromSeconds(3);

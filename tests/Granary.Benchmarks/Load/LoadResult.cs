@@ -2,7 +2,7 @@ using System.Globalization;
 
 namespace Granary.Benchmarks.Load;
 
-/// <summary>What was measured in the window between warm-up and end.</summary>
+/// <summary>The measurements from the end of the warm-up to the end of the load.</summary>
 internal sealed record LoadResult(
     double RequestsPerSecond,
     double P50Milliseconds,

@@ -11,7 +11,7 @@ internal sealed class LoadRun : IDisposable
 {
     private const long HighestMicroseconds = 60_000_000;
 
-    // A server that answers nothing but errors must not turn clients into spinning loops.
+    // A server that returns only errors must not make the clients spin.
     private static readonly TimeSpan PauseAfterError = TimeSpan.FromMilliseconds(10);
 
     private static readonly TimeSpan LongestAnswer = TimeSpan.FromSeconds(30);
@@ -109,11 +109,14 @@ internal sealed class LoadRun : IDisposable
             }
         }
 
-        // Off the connection's thread, which whoever waits for the clients will end.
+        // Leaves the connection's thread, because the code that awaits the clients will stop that thread.
         await Task.Yield();
     }
 
-    /// <summary>Takes what the processes have used until now. The result is made of it once every client has ended: until then one may add its last call.</summary>
+    /// <summary>
+    /// Samples the processes' resource usage now. The result is built after every client has finished, because until then a client may add
+    /// its last call.
+    /// </summary>
     private Func<LoadResult> Result(
         TimeSpan elapsed, ProcessSample ownBefore, ProcessSample? serverBefore, ProcessSample? serverAfter, MachineSample machineBefore, long? events)
     {

@@ -2,12 +2,12 @@ using System.Globalization;
 
 namespace Granary.Benchmarks.Load;
 
-/// <summary>CPU time of the whole machine at one moment: what is not ours in it tells how far a figure can be trusted.</summary>
+/// <summary>A sample of the whole machine's CPU time. The part used by other processes shows how far a result can be trusted.</summary>
 internal readonly record struct MachineSample(TimeSpan Busy, TimeSpan Total)
 {
     private const double TicksPerSecond = 100;
 
-    // Of the first line of /proc/stat: user nice system idle iowait irq softirq steal.
+    // The fields of the first line of /proc/stat: user nice system idle iowait irq softirq steal.
     private const int Fields = 8;
     private const int Idle = 3;
     private const int WaitingForDisk = 4;
@@ -27,7 +27,7 @@ internal readonly record struct MachineSample(TimeSpan Busy, TimeSpan Total)
         return new MachineSample(TimeSpan.FromSeconds((total - idle) / TicksPerSecond), TimeSpan.FromSeconds(total / TicksPerSecond));
     }
 
-    /// <summary>The part of all CPUs that went neither to idling nor to <paramref name="ours"/> since <paramref name="before"/>.</summary>
+    /// <summary>The fraction of all CPU time since <paramref name="before"/> that was neither idle nor <paramref name="ours"/>.</summary>
     public double ShareOfOthers(MachineSample before, TimeSpan ours) =>
         Math.Max(0, (Busy - before.Busy - ours) / (Total - before.Total));
 }

@@ -1,6 +1,6 @@
 namespace Granary.Benchmarks.Load;
 
-/// <summary>Clients that share out work among them, each doing one thing at a time.</summary>
+/// <summary>Distributes work among clients, each of which makes one call at a time.</summary>
 internal static class ManyClients
 {
     /// <summary>Calls <paramref name="call"/> with the number of a client, for each number below <paramref name="count"/>.</summary>

@@ -1,6 +1,6 @@
 namespace Granary.Benchmarks.Load;
 
-/// <summary>How much of the machine others take, beside this process and a server, since it began to watch.</summary>
+/// <summary>Measures the CPU usage of processes other than this one and a server, from its creation.</summary>
 internal sealed class OthersCpu
 {
     private readonly int _serverId;
@@ -15,7 +15,7 @@ internal sealed class OthersCpu
 
     public static OthersCpu Watch(int serverId) => new(serverId);
 
-    /// <summary>Their part of all CPUs.</summary>
+    /// <summary>The other processes' fraction of all CPUs.</summary>
     public double Share() => MachineSample.Now().ShareOfOthers(_machine, Ours() - _ours);
 
     private TimeSpan Ours() => ProcessSample.Of(Environment.ProcessId).Cpu + ProcessSample.Of(_serverId).Cpu;

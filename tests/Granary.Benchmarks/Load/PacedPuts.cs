@@ -5,7 +5,7 @@ using HdrHistogram;
 
 namespace Granary.Benchmarks.Load;
 
-/// <summary>An open loop: puts are begun at their time, whether the ones before have been answered or not.</summary>
+/// <summary>An open loop: each put starts on schedule, whether or not earlier puts have completed.</summary>
 internal static class PacedPuts
 {
     private const int Keys = 10_000;
@@ -17,9 +17,9 @@ internal static class PacedPuts
         RunWhile(endpoint, perSecond, elapsed => elapsed < duration, cancellationToken);
 
     /// <param name="endpoint">The server.</param>
-    /// <param name="perSecond">Puts a second.</param>
-    /// <param name="goesOn">Asked now and then, with the time since the beginning, whether there is to be more.</param>
-    /// <param name="cancellationToken">Leaves it.</param>
+    /// <param name="perSecond">Puts per second.</param>
+    /// <param name="goesOn">Called periodically with the elapsed time. Returns whether to continue.</param>
+    /// <param name="cancellationToken">A token that cancels the operation.</param>
     public static async Task<Percentiles> RunWhile(Uri endpoint, int perSecond, Func<TimeSpan, bool> goesOn, CancellationToken cancellationToken)
     {
         var connections = Connection.Open(endpoint, Connections);

@@ -5,7 +5,9 @@ using Grpc.Core;
 
 namespace Granary.Benchmarks.Load;
 
-/// <summary>Watches that together are told of every key of a key space: one for each first digit, on a stream of its own. They count their events.</summary>
+/// <summary>
+/// Watches that together cover every key of a key space and count their events. There is one for each first digit, on its own stream.
+/// </summary>
 internal sealed class PrefixWatches : IAsyncDisposable
 {
     private static readonly TimeSpan Deadline = TimeSpan.FromSeconds(30);
@@ -19,10 +21,10 @@ internal sealed class PrefixWatches : IAsyncDisposable
     {
     }
 
-    /// <summary>What they have been told so far.</summary>
+    /// <summary>The number of events received so far.</summary>
     public long Events => Interlocked.Read(ref _events);
 
-    /// <summary>Returns when the server has them all, so that they miss nothing that is written from then on.</summary>
+    /// <summary>Returns when the server has created all watches, so that they miss no later write.</summary>
     public static async Task<PrefixWatches> Open(Connection[] connections, KeySpace keys, CancellationToken cancellationToken)
     {
         var watches = new PrefixWatches();
@@ -42,9 +44,9 @@ internal sealed class PrefixWatches : IAsyncDisposable
         }
     }
 
-    /// <summary>Waits until they have been told of so many updates.</summary>
-    /// <exception cref="TimeoutException">They have not been, well after the load has ended.</exception>
-    /// <exception cref="InvalidOperationException">One of them ended, or was told something twice.</exception>
+    /// <summary>Waits until the watches have received the given number of updates.</summary>
+    /// <exception cref="TimeoutException">Events are still missing well after the load has ended.</exception>
+    /// <exception cref="InvalidOperationException">A watch ended, or received an event twice.</exception>
     public Task HaveSeen(long updates, CancellationToken cancellationToken) => Eventually.Holds(
         $"the watches are told of all {updates} updates",
         async () =>
@@ -88,7 +90,7 @@ internal sealed class PrefixWatches : IAsyncDisposable
         {
             foreach (var told in responses.Current.Events)
             {
-                // Each update has a revision of its own: what is told twice must not make up for what is not told at all.
+                // Each update has its own revision. A duplicate event must not hide a missing one.
                 if (told.Kv.ModRevision <= last)
                 {
                     throw new InvalidOperationException($"A watch was told of revision {told.Kv.ModRevision} behind {last}.");
@@ -103,6 +105,6 @@ internal sealed class PrefixWatches : IAsyncDisposable
         throw new InvalidOperationException($"A watch ended: {responses.Current?.CancelReason}");
     }
 
-    // No prefix of a key space ends in the last of all bytes.
+    // No prefix of a key space ends in 0xFF.
     private static ByteString Behind(ByteString prefix) => ByteString.CopyFrom([.. prefix.Span[..^1], (byte)(prefix[^1] + 1)]);
 }

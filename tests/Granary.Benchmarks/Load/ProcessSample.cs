@@ -10,7 +10,7 @@ internal readonly record struct ProcessSample(TimeSpan Cpu, double RssMegabytes)
     private const double TicksPerSecond = 100;
     private const double PageBytes = 4096;
 
-    // Counted behind the name, which may hold blanks: state is field 0.
+    // Fields are counted after the name, which may contain spaces. The state is field 0.
     private const int UserTicks = 11;
     private const int SystemTicks = 12;
     private const int ResidentPages = 21;
@@ -24,7 +24,7 @@ internal readonly record struct ProcessSample(TimeSpan Cpu, double RssMegabytes)
             Number(fields[ResidentPages]) * PageBytes / (1 << 20));
     }
 
-    /// <summary>Resident bytes, once they hardly move any more: the median of some readings.</summary>
+    /// <summary>The resident bytes once they have stabilized: the median of several readings.</summary>
     public static async Task<double> SettledRssBytes(int processId, CancellationToken cancellationToken)
     {
         var readings = new List<double>();

@@ -2,7 +2,7 @@ using Granary.Testing;
 
 namespace Granary.Benchmarks.Load;
 
-/// <summary>A plain port and one with TLS, for one server. Disposing removes the certificates.</summary>
+/// <summary>A plain port and a TLS port for one server. Disposing removes the certificates.</summary>
 internal sealed class TwoPorts : IDisposable
 {
     private readonly DirectoryInfo _directory = Directory.CreateTempSubdirectory("granary-bench-tls-");
@@ -19,10 +19,10 @@ internal sealed class TwoPorts : IDisposable
 
     public string Secure { get; } = $"https://127.0.0.1:{LoopbackPorts.Take()}";
 
-    /// <summary>What a client of <see cref="Secure"/> needs.</summary>
+    /// <summary>The credentials for a client of <see cref="Secure"/>.</summary>
     public Credentials Trust { get; }
 
-    /// <summary>They have etcd or Granary listen on both ports.</summary>
+    /// <summary>The flags that make etcd or Granary listen on both ports.</summary>
     public string[] Flags { get; }
 
     public void Dispose() => _directory.Delete(recursive: true);

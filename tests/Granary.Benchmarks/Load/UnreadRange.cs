@@ -4,7 +4,9 @@ using Grpc.Core;
 
 namespace Granary.Benchmarks.Load;
 
-/// <summary>The answer to a range that nobody looks into: it is received, and no pairs are made of it, which would take as much of the processor as finding them.</summary>
+/// <summary>
+/// A range response that is received but not parsed. Parsing its key-values would use as much CPU as the server needs to find them.
+/// </summary>
 internal sealed class UnreadRange
 {
     private static readonly UnreadRange Answer = new();

@@ -1,6 +1,6 @@
 namespace Granary.Benchmarks.Load;
 
-/// <summary>What every client does, over and over.</summary>
+/// <summary>The operation that every client repeats.</summary>
 internal enum Workload
 {
     /// <summary>Puts a key.</summary>
@@ -12,21 +12,21 @@ internal enum Workload
     /// <summary>Reads a key four times out of five, else puts it.</summary>
     Mixed,
 
-    /// <summary>Puts a key if it is as it was last seen, else reads it: the update of Kubernetes.</summary>
+    /// <summary>Puts a key if it is unchanged since it was last seen, and otherwise reads it, as a Kubernetes update does.</summary>
     Txn,
 
     /// <summary>Puts eight keys in one txn.</summary>
     TxnOfPuts,
 
-    /// <summary>Reads 500 keys from one on: a page of a long list.</summary>
+    /// <summary>Reads 500 consecutive keys: one page of a long list.</summary>
     Page,
 
-    /// <summary>Reads 10,000 keys from one on.</summary>
+    /// <summary>Reads 10,000 consecutive keys.</summary>
     List,
 
     /// <summary>
-    /// As <see cref="Txn"/>, but every five hundredth time a list in ten pages of 500, all at one revision; each key is attached to a lease, and watches
-    /// are told of every update.
+    /// Like <see cref="Txn"/>, but every 500th operation is a list of ten pages of 500 keys at one revision. Each key is attached to a
+    /// lease, and watches receive every update.
     /// </summary>
     Kubernetes,
 }

@@ -35,21 +35,21 @@ internal sealed class Fixture : IDisposable
             Commit();
         }
 
-        // Reads should meet files, as they do on a server that has run for a while.
+        // Reads should hit files, as they do on a server that has run for a while.
         Replica.Flush();
     }
 
     public Replica Replica { get; }
 
-    /// <summary>The next key, round and round.</summary>
+    /// <summary>The next key, wrapping around.</summary>
     public ByteString NextKey() => _keys.Key(_next = (_next + 1) % Keys);
 
     public PutRequest NextPut() => new() { Key = NextKey(), Value = _keys.Value(_next) };
 
-    /// <summary>Begins at the first key, without an end of its own.</summary>
+    /// <summary>An open-ended range from the first key.</summary>
     public RangeRequest Range(int limit) => new() { Key = _keys.Key(0), RangeEnd = ByteString.CopyFrom(0), Limit = limit };
 
-    /// <summary>Decides, applies and publishes a batch of puts: what a server does besides its log and its network.</summary>
+    /// <summary>Evaluates, applies and publishes a batch of puts: a server's write path without the log and the network.</summary>
     public void Commit()
     {
         using var view = Replica.View();

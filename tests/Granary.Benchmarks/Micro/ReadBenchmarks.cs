@@ -3,7 +3,7 @@ using Granary.Mvcc.Evaluation;
 
 namespace Granary.Benchmarks.Micro;
 
-/// <summary>What a read costs without network.</summary>
+/// <summary>The cost of a read, without the network.</summary>
 [MemoryDiagnoser]
 public class ReadBenchmarks : IDisposable
 {

@@ -1,6 +1,6 @@
 namespace Granary.Benchmarks.Micro;
 
-/// <summary>What a replica keeps its state in.</summary>
+/// <summary>The kind of store that holds a replica's state.</summary>
 public enum StoreKind
 {
     Memory,

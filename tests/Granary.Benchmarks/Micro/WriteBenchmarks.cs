@@ -4,7 +4,7 @@ using Granary.Protos;
 
 namespace Granary.Benchmarks.Micro;
 
-/// <summary>What a write costs without log and network. Figures are per request, in batches of 100.</summary>
+/// <summary>The cost of a write, without the log and the network. Results are per request, in batches of 100.</summary>
 [MemoryDiagnoser]
 public class WriteBenchmarks : IDisposable
 {

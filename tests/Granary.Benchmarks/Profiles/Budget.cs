@@ -4,7 +4,7 @@ using Granary.Testing;
 
 namespace Granary.Benchmarks.Profiles;
 
-/// <summary>Where the processor time of one request goes, by layer: Granary alone, under a load of many clients.</summary>
+/// <summary>Breaks down the CPU time of one request by layer, for Granary under a load of many clients.</summary>
 internal sealed class Budget(TimeSpan warmup, TimeSpan duration, TextWriter output)
 {
     private const int Clients = 100;

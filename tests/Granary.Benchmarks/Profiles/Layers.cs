@@ -3,12 +3,12 @@ namespace Granary.Benchmarks.Profiles;
 /// <summary>Attributes the native server's CPU samples to layers. Its symbols are in granary.dbg, next to the program.</summary>
 internal static class Layers
 {
-    /// <summary>Threads without work that look for some before they sleep.</summary>
+    /// <summary>Idle threads that spin for work before they sleep.</summary>
     public const string Looking = "spinning threads";
 
     private const string Else = "thread pool, system";
 
-    // What a whole call stack is told by, wherever in it the frame is: the first that fits.
+    // Frames that determine the layer wherever they are in the call stack. The first match wins.
     private static readonly (string Frame, string Layer)[] Calls =
     [
         ("LowLevelLifoSemaphore", Looking),
@@ -17,7 +17,7 @@ internal static class Layers
         ("librocksdb.so", "RocksDB: snapshots, cursors"),
     ];
 
-    // How the names begin of the runtime's functions that are not its collector's: what allocates, stores references and dispatches calls.
+    // Name prefixes of the runtime's functions other than the garbage collector: allocation, write barriers and call dispatch.
     private static readonly string[] Runtime = ["Rh", "S_P_CoreLib_System_Runtime_TypeCast", "S_P_CoreLib_System_Runtime_CachedInterfaceDispatch"];
 
     // Otherwise the innermost frame from one of these assemblies determines the layer. A symbol starts with its assembly's name, and the first prefix that matches

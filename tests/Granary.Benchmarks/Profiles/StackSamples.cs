@@ -2,13 +2,13 @@ using Granary.Testing;
 
 namespace Granary.Benchmarks.Profiles;
 
-/// <summary>What a process's threads were at, as Linux's <c>perf</c> finds them many times a second.</summary>
+/// <summary>Samples the call stacks of a process's threads with Linux <c>perf</c>.</summary>
 internal static class StackSamples
 {
     private const string SamplesPerSecond = "499";
 
-    /// <summary>The share of each layer in the processor time that a process takes while it is watched.</summary>
-    /// <exception cref="InvalidOperationException">There is no perf, or it may not look.</exception>
+    /// <summary>Each layer's fraction of a process's CPU time during the sampling.</summary>
+    /// <exception cref="InvalidOperationException">perf is not installed, or may not profile the process.</exception>
     public static async Task<IReadOnlyDictionary<string, double>> Take(int processId, TimeSpan duration, CancellationToken cancellationToken)
     {
         var file = Path.GetTempFileName();
@@ -25,7 +25,7 @@ internal static class StackSamples
         }
     }
 
-    /// <param name="script">A thread's name, its frames, an empty line, and so on.</param>
+    /// <param name="script">The output of perf: for each sample a thread's name, its frames and an empty line.</param>
     private static Dictionary<string, double> Shares(string script)
     {
         var counts = new Dictionary<string, int>();

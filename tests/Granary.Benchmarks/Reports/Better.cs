@@ -1,14 +1,14 @@
 namespace Granary.Benchmarks.Reports;
 
-/// <summary>Which of two figures is the better one.</summary>
+/// <summary>Which of two values is better.</summary>
 internal enum Better
 {
-    /// <summary>The larger one, as of a rate.</summary>
+    /// <summary>The larger one, as for a rate.</summary>
     More,
 
-    /// <summary>The smaller one, as of a time.</summary>
+    /// <summary>The smaller one, as for a duration.</summary>
     Less,
 
-    /// <summary>None: the figure says under what conditions the others came to be.</summary>
+    /// <summary>Neither: the value describes the conditions of the other measurements.</summary>
     Neither,
 }

@@ -4,8 +4,8 @@ using System.Xml.Linq;
 namespace Granary.Benchmarks.Reports;
 
 /// <summary>
-/// A picture of a report's principal rows: a bar for each, on a logarithmic scale, to the right of the line at 1× where ours is the better one
-/// and to the left where the other one is. A report without principal rows shows all. It is SVG for light and dark pages.
+/// An SVG chart of a report's principal rows, for light and dark pages. Each row is a bar on a logarithmic scale, to the right of the 1×
+/// line if ours is better and to the left otherwise. A report without principal rows shows all rows.
 /// </summary>
 internal sealed class Chart
 {
@@ -15,23 +15,23 @@ internal sealed class Chart
     private const double BarHeight = 11;
     private const double HeadingHeight = 30;
 
-    // The baseline of a text below the top of its line.
+    // The offset of a text's baseline from the top of its line.
     private const double Baseline = 14;
 
-    // Of a ratio beside the end of its bar.
+    // The width of the ratio label at the end of a bar.
     private const double RatioWidth = 58;
 
-    // About one character. What is wide for its length may reach into the gap for a ratio.
+    // The approximate width of a character. A text with wide characters may extend into the space for a ratio.
     private const double CharacterWidth = 6.3;
     private const double HeadingCharacterWidth = 7.6;
 
-    // A bar that is nearly as long as its scale begins is still seen.
+    // Keeps a bar visible when its ratio is close to 1.
     private const double ShortestBar = 1.5;
 
-    // More lines than these of a scale would stand too close together.
+    // More ticks than this would be too close together.
     private const int MostTicks = 5;
 
-    // Blue and orange of the palette of Okabe and Ito, which colour-blind people tell apart; lighter ones on dark.
+    // Blue and orange from the Okabe-Ito palette, which color-blind readers can distinguish. Dark pages get lighter shades.
     private const string Style = """
         svg { --page: #ffffff; --ink: #1f2328; --quiet: #59636e; --line: #d1d9e0; --ours: #0072b2; --other: #d55e00; }
         @media (prefers-color-scheme: dark) {
@@ -156,7 +156,7 @@ internal sealed class Chart
             Text(isOurs ? "" : "end", isOurs ? One + length + 5 : One - length - 5, top + Baseline, row.RatioText));
     }
 
-    /// <summary>The line at 1×, and those of some powers of two on both sides.</summary>
+    /// <summary>The 1× line, and ticks at some powers of two on both sides.</summary>
     private IEnumerable<XElement> Ticks(double top, double bottom)
     {
         var step = (int)Math.Ceiling(Math.Max(_leftOctaves, _rightOctaves) / MostTicks);
@@ -173,7 +173,7 @@ internal sealed class Chart
         }
     }
 
-    // Everything that the picture shows: who cannot see it is told it.
+    // The chart's text alternative, with everything that it shows.
     private string Description(string measured, string machine) => string.Join(
         ' ',
         _groups.Select(static group => $"{group.Table.Title}: {string.Join("; ", group.Rows.Select(static row => $"{row.Name} {row.RatioText}"))}.")

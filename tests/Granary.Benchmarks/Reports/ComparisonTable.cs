@@ -1,6 +1,6 @@
 namespace Granary.Benchmarks.Reports;
 
-/// <summary>A table of figures of two, with their ratio. Its rows are told as they come, in markdown.</summary>
+/// <summary>A table of two subjects' results and their ratios. Each row is printed in Markdown as it is added.</summary>
 internal sealed class ComparisonTable
 {
     private readonly TextWriter _output;
@@ -8,9 +8,9 @@ internal sealed class ComparisonTable
     private readonly List<TableRow> _rows = [];
 
     /// <param name="title">What was measured.</param>
-    /// <param name="other">The one that ours is compared with.</param>
-    /// <param name="ours">Ours.</param>
-    /// <param name="output">Is told the table.</param>
+    /// <param name="other">The name of the baseline.</param>
+    /// <param name="ours">The name of our subject.</param>
+    /// <param name="output">The writer that the table is printed to.</param>
     /// <param name="changed">Called after each row.</param>
     public ComparisonTable(string title, string other, string ours, TextWriter output, Action changed)
     {
@@ -29,10 +29,10 @@ internal sealed class ComparisonTable
 
     public IReadOnlyList<TableRow> Rows => _rows;
 
-    /// <summary>What its figures are to reach.</summary>
+    /// <summary>The targets for the table's results.</summary>
     public List<Target> Targets { get; } = [];
 
-    /// <summary>Adds a figure, with its ratio, and with the bound of that ratio if it has a <paramref name="target"/>.</summary>
+    /// <summary>Adds a result with its ratio, and with a bound for that ratio if it has a <paramref name="target"/>.</summary>
     public void Row(string name, string format, Better better, double other, double ours, bool isPrincipal = false, double? target = null)
     {
         if (target is { } bound)
@@ -43,7 +43,7 @@ internal sealed class ComparisonTable
         Row(name, format, better, other, ours, other == 0 ? null : ours / other, isPrincipal);
     }
 
-    /// <summary>Adds a figure whose ratio is not that of the two: the median of several ratios.</summary>
+    /// <summary>Adds a result whose ratio is the median of several ratios, not the ratio of the two values.</summary>
     public void Row(string name, string format, Better better, double other, double ours, double? ratio, bool isPrincipal)
     {
         var row = new TableRow(name, format, better, other, ours, ratio, isPrincipal);

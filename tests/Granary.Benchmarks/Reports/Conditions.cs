@@ -2,12 +2,12 @@ using Granary.Testing;
 
 namespace Granary.Benchmarks.Reports;
 
-/// <summary>When, on what, by which command and of which builds something was measured.</summary>
-/// <param name="Date">When it began, in UTC.</param>
-/// <param name="Command">What this program was called with.</param>
-/// <param name="Machine">On what.</param>
+/// <summary>The date, machine, command and builds of a measurement.</summary>
+/// <param name="Date">The start time, in UTC.</param>
+/// <param name="Command">This program's command line.</param>
+/// <param name="Machine">The machine that was used.</param>
 /// <param name="Granary">The build of Granary.</param>
-/// <param name="Etcd">The version of the etcd that is at hand; null if there is none.</param>
+/// <param name="Etcd">The version of the available etcd; null if there is none.</param>
 internal sealed record Conditions(DateTime Date, string Command, Machine Machine, string Granary, string? Etcd)
 {
     public static async Task<Conditions> Now(string granary, CancellationToken cancellationToken) =>
@@ -25,7 +25,7 @@ internal sealed record Conditions(DateTime Date, string Command, Machine Machine
         }
         catch (InvalidOperationException)
         {
-            // Not every command compares with one.
+            // Not every command needs etcd.
             return null;
         }
 

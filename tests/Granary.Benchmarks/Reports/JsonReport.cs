@@ -12,10 +12,10 @@ internal static class JsonReport
         WriteIndented = true,
         PropertyNamingPolicy = JsonNamingPolicy.CamelCase,
 
-        // A name has its µ and × as they are: this is no web page.
+        // Leaves µ and × in names unescaped, since the output is not embedded in HTML.
         Encoder = JavaScriptEncoder.UnsafeRelaxedJsonEscaping,
 
-        // What was divided by nothing is no reason to lose the rest.
+        // A division by zero must not lose the rest of the report.
         NumberHandling = JsonNumberHandling.AllowNamedFloatingPointLiterals,
         Converters = { new JsonStringEnumConverter(JsonNamingPolicy.CamelCase) },
     };

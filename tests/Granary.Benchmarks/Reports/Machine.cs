@@ -3,10 +3,10 @@ using System.Runtime.InteropServices;
 
 namespace Granary.Benchmarks.Reports;
 
-/// <summary>What was measured on.</summary>
-/// <param name="Cpus">Those that this process may use.</param>
-/// <param name="Processor">The model's name.</param>
-/// <param name="MemoryBytes">All memory.</param>
+/// <summary>The machine that a measurement ran on.</summary>
+/// <param name="Cpus">The number of CPUs that this process may use.</param>
+/// <param name="Processor">The CPU model.</param>
+/// <param name="MemoryBytes">The total memory.</param>
 internal sealed record Machine(int Cpus, string Processor, long MemoryBytes)
 {
     public override string ToString() =>
@@ -16,7 +16,7 @@ internal sealed record Machine(int Cpus, string Processor, long MemoryBytes)
     public static Machine This() => new(
         Environment.ProcessorCount,
 
-        // The kernel of an ARM machine names no model.
+        // The kernel reports no model name on ARM.
         Field("/proc/cpuinfo", "model name") ?? RuntimeInformation.OSArchitecture.ToString(),
         Field("/proc/meminfo", "MemTotal") is { } kibibytes ? long.Parse(kibibytes.Split(' ')[0], CultureInfo.InvariantCulture) << 10 : 0);
 

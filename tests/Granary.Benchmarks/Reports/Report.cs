@@ -1,10 +1,10 @@
 namespace Granary.Benchmarks.Reports;
 
-/// <summary>What one run of a command has measured: tables, which are told at once and gathered for the files that were asked for.</summary>
-/// <param name="conditions">Under which it is measured.</param>
-/// <param name="output">Is told everything as it comes, in markdown.</param>
-/// <param name="json">Where all figures go; null for nowhere.</param>
-/// <param name="chart">Where a picture of the principal ones goes; null for nowhere.</param>
+/// <summary>The results of one run of a command. Tables are printed immediately, and collected for the requested files.</summary>
+/// <param name="conditions">The conditions of the measurement.</param>
+/// <param name="output">Receives all results in Markdown as they arrive.</param>
+/// <param name="json">The file for all results; null for none.</param>
+/// <param name="chart">The file for a chart of the principal results; null for none.</param>
 internal sealed class Report(Conditions conditions, TextWriter output, FileInfo? json = null, FileInfo? chart = null)
 {
     private readonly List<ComparisonTable> _tables = [];
@@ -13,10 +13,10 @@ internal sealed class Report(Conditions conditions, TextWriter output, FileInfo?
 
     public IReadOnlyList<ComparisonTable> Tables => _tables;
 
-    /// <summary>For what has not the form of a <see cref="ComparisonTable"/>.</summary>
+    /// <summary>For output that is not a <see cref="ComparisonTable"/>.</summary>
     public TextWriter Output => output;
 
-    /// <summary>Begins a table with its heading.</summary>
+    /// <summary>Starts a table, and prints its heading.</summary>
     public ComparisonTable Table(string title, string other = "etcd", string ours = "Granary")
     {
         output.WriteLine();
@@ -25,7 +25,7 @@ internal sealed class Report(Conditions conditions, TextWriter output, FileInfo?
         return table;
     }
 
-    /// <summary>Tells the targets of all tables in one, and which of them are met.</summary>
+    /// <summary>Prints the targets of all tables in one table, with whether each is met.</summary>
     public void WriteTargets()
     {
         var targets = _tables.SelectMany(static table => table.Targets).ToList();
@@ -38,7 +38,7 @@ internal sealed class Report(Conditions conditions, TextWriter output, FileInfo?
         }
     }
 
-    /// <summary>Writes the files. Each row does it too: whatever ends the run, what was measured until then is there.</summary>
+    /// <summary>Writes the files. This also happens after each row, so an interrupted run keeps its results.</summary>
     public void Save()
     {
         if (json is not null)

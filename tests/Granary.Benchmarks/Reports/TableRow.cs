@@ -3,14 +3,14 @@ using System.Text.Json.Serialization;
 
 namespace Granary.Benchmarks.Reports;
 
-/// <summary>One figure of two.</summary>
-/// <param name="Name">What it is, with its unit.</param>
-/// <param name="Format">How it is written.</param>
+/// <summary>One result for two subjects.</summary>
+/// <param name="Name">The metric's name, with its unit.</param>
+/// <param name="Format">The number format.</param>
 /// <param name="Better">Which way is better.</param>
-/// <param name="Other">Of the one that ours is compared with.</param>
-/// <param name="Ours">Ours.</param>
-/// <param name="Ratio">Ours by the other one; null if there is none.</param>
-/// <param name="IsPrincipal">Whether it is one of the few of its table that a chart shows.</param>
+/// <param name="Other">The baseline's value.</param>
+/// <param name="Ours">Our value.</param>
+/// <param name="Ratio">Our value divided by the baseline's; null if there is no ratio.</param>
+/// <param name="IsPrincipal">Whether the row is one of the few in its table that a chart shows.</param>
 internal sealed record TableRow(
     string Name,
     [property: JsonIgnore] string Format,
@@ -29,7 +29,7 @@ internal sealed record TableRow(
     [JsonIgnore]
     public string RatioText => Ratio is { } ratio ? ratio.ToString("F2", CultureInfo.InvariantCulture) + "×" : "–";
 
-    /// <summary>How many times as good as the other one ours is; null if that is no number that a chart could show.</summary>
+    /// <summary>How many times better ours is than the baseline; null if a chart cannot show that number.</summary>
     [JsonIgnore]
     public double? Gain => Ratio is > 0 and < double.PositiveInfinity ? Better == Better.More ? Ratio : 1 / Ratio : null;
 }

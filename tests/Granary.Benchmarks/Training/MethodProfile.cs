@@ -2,9 +2,11 @@ using System.Globalization;
 
 namespace Granary.Benchmarks.Training;
 
-/// <summary>What .NET's runtime has counted in one method: how often each branch was taken, and which types a call or a cast met.</summary>
-/// <param name="Name">Its type, a dot, and its own name. The runtime tells no assembly, and no type arguments of the method itself.</param>
-/// <param name="CodeBytes">Bytes of its IL. They tell most overloads apart.</param>
+/// <summary>The .NET runtime's counts for one method: how often each branch was taken, and which types each call or cast saw.</summary>
+/// <param name="Name">
+/// The type's name, a dot and the method's name. The runtime reports neither the assembly nor the method's own type arguments.
+/// </param>
+/// <param name="CodeBytes">The size of the method's IL, which distinguishes most overloads.</param>
 /// <param name="Probes">In the runtime's order.</param>
 internal sealed record MethodProfile(string Name, int CodeBytes, IReadOnlyList<Probe> Probes)
 {
@@ -17,8 +19,8 @@ internal sealed record MethodProfile(string Name, int CodeBytes, IReadOnlyList<P
     public bool IsBusyWithoutBranches =>
         Probes.All(static probe => probe.Kind != ProbeKind.Edge) && Probes.Any(static probe => probe is { Kind: ProbeKind.Calls, Count: >= SampleSize });
 
-    /// <summary>Reads the file that the runtime writes at its end if <c>DOTNET_WritePGOData</c> is 1.</summary>
-    /// <exception cref="FormatException">The file is cut short, or is of a runtime that writes it differently.</exception>
+    /// <summary>Reads the file that the runtime writes on exit if <c>DOTNET_WritePGOData</c> is 1.</summary>
+    /// <exception cref="FormatException">The file is truncated, or comes from a runtime with a different format.</exception>
     public static List<MethodProfile> Read(string text)
     {
         var end = text.LastIndexOf("\n*** END PGO Data", StringComparison.Ordinal);
@@ -49,7 +51,7 @@ internal sealed record MethodProfile(string Name, int CodeBytes, IReadOnlyList<P
         var parts = record.Split("\nSchema ");
         var all = parts[1..].Select(ReadProbe).ToArray();
 
-        // The targets of delegates and the values of arguments are left out, and so is the count that stands before them.
+        // Delegate targets and argument values are omitted, as is the count that precedes them.
         var kept = all.Where((probe, i) => probe.Kind is ProbeKind.Edge or ProbeKind.Types
             || (probe.Kind is ProbeKind.Calls && all.ElementAtOrDefault(i + 1)?.Kind is ProbeKind.Types));
         return new MethodProfile(Behind("MethodName: ", parts[0], '\n'), Convert.ToInt32(Behind("ilSize ", parts[0], ' '), 16), [.. kept]);
@@ -66,7 +68,7 @@ internal sealed record MethodProfile(string Name, int CodeBytes, IReadOnlyList<P
             _ => probe,
         };
 
-        // Written without a sign, and meant with one.
+        // The runtime prints a signed number as unsigned.
         int Number(string label) => (int)uint.Parse(Behind(label, lines[0], ' '), CultureInfo.InvariantCulture);
     }
 

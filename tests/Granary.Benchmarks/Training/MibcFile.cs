@@ -7,12 +7,12 @@ using System.Reflection.PortableExecutable;
 namespace Granary.Benchmarks.Training;
 
 /// <summary>
-/// Writes profiles in the form that .NET's native compiler reads: a zipped assembly whose code is never run. Its instructions only list methods, numbers and types.
-/// The form is told in <c>MIbcProfileParser.cs</c> of dotnet/runtime.
+/// Writes profiles in the format that .NET's native compiler reads: a zipped assembly whose code is never run. Its instructions only list
+/// methods, numbers and types. The format is described in <c>MIbcProfileParser.cs</c> of dotnet/runtime.
 /// </summary>
 internal sealed class MibcFile
 {
-    // Says that offset, kind, count and other follow.
+    // Indicates that offset, kind, count and other follow.
     private const int AllFields = 0xF;
 
     private readonly MetadataBuilder _metadata = new();
@@ -29,7 +29,7 @@ internal sealed class MibcFile
         var methods = _program.Find(profile).Select(found => _references.Method(found.Owner, found.Assembly, found.Method)).Where(static method => !method.IsNil).ToList();
         foreach (var method in methods)
         {
-            // A group for each method: one that the compiler does not know then takes no other with it.
+            // One group per method, so that a method that the compiler cannot resolve does not invalidate others.
             _groups.LoadString(_metadata.GetOrAddUserString("granary;"));
             LoadToken(_groups, AddMethod($"Group{_metadata.GetRowCount(TableIndex.MethodDef)}", Group(method, profile)));
             _groups.OpCode(ILOpCode.Pop);

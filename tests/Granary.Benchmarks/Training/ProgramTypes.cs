@@ -12,7 +12,7 @@ internal sealed class ProgramTypes
     private readonly Dictionary<MetadataReader, PEReader> _fileOf;
     private readonly ILookup<string, (MetadataReader Assembly, TypeDefinitionHandle Type)> _types;
 
-    /// <param name="assemblies">Paths. A file that is no assembly is passed over.</param>
+    /// <param name="assemblies">The assemblies' paths. Files that are not assemblies are skipped.</param>
     public ProgramTypes(IEnumerable<string> assemblies)
     {
         _fileOf = assemblies.Select(static path => new PEReader(ImmutableCollectionsMarshal.AsImmutableArray(File.ReadAllBytes(path))))
@@ -23,17 +23,17 @@ internal sealed class ProgramTypes
             .ToLookup(static found => NameOf(found.assembly, found.type));
     }
 
-    /// <summary>Null if the text is no name of a type.</summary>
+    /// <summary>Returns null if the text is not a type name.</summary>
     public static TypeName? Parse(ReadOnlySpan<char> name) => TypeName.TryParse(name, out var parsed, LongNames) ? parsed : null;
 
-    /// <summary>With its namespace, and a plus behind each type that it is nested in.</summary>
+    /// <summary>The full name, with the namespace and a plus sign after each enclosing type.</summary>
     public static string NameOf(MetadataReader assembly, TypeDefinitionHandle handle)
     {
         var type = assembly.GetTypeDefinition(handle);
         return type.IsNested ? $"{NameOf(assembly, type.GetDeclaringType())}+{assembly.GetString(type.Name)}" : NameOf(assembly, type.Namespace, type.Name);
     }
 
-    /// <summary>Of a type that is not nested.</summary>
+    /// <summary>The full name of a type that is not nested.</summary>
     public static string NameOf(MetadataReader assembly, StringHandle space, StringHandle name) => $"{assembly.GetString(space)}.{assembly.GetString(name)}".TrimStart('.');
 
     public static string NameOf(MetadataReader assembly) => assembly.GetString(assembly.GetAssemblyDefinition().Name);

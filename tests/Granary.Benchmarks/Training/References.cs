@@ -3,12 +3,14 @@ using System.Reflection.Metadata.Ecma335;
 
 namespace Granary.Benchmarks.Training;
 
-/// <summary>Names types and methods of a program in the metadata of a new assembly. Signatures are as in ECMA-335, II.23.2.</summary>
-/// <param name="metadata">Of the new assembly.</param>
-/// <param name="program">Knows the assembly of a type whose name does not say it.</param>
+/// <summary>
+/// Creates references to a program's types and methods in the metadata of a new assembly. Signatures follow ECMA-335, II.23.2.
+/// </summary>
+/// <param name="metadata">The metadata of the new assembly.</param>
+/// <param name="program">Resolves the assembly of a type whose name does not include it.</param>
 internal sealed class References(MetadataBuilder metadata, ProgramTypes program)
 {
-    // Stands for any class in code that all classes share. The compiler looks for it in an assembly that does not exist.
+    // Stands for any reference type in shared generic code. The compiler looks for it in an assembly that does not exist.
     private const string AnyClass = "System.__Canon";
     private const string AnyClassAssembly = "System.Private.Canon";
 
@@ -16,7 +18,7 @@ internal sealed class References(MetadataBuilder metadata, ProgramTypes program)
     private readonly Dictionary<(string Assembly, string Name), EntityHandle> _types = [];
     private readonly Dictionary<BlobHandle, EntityHandle> _composedTypes = [];
 
-    /// <summary>A type; nil if the program does not have it, or has made it while it ran.</summary>
+    /// <summary>A type reference; nil if the program does not define the type, or generated it at run time.</summary>
     public EntityHandle Type(TypeName name, string? assembly = null)
     {
         if (name.IsSimple)
@@ -34,7 +36,9 @@ internal sealed class References(MetadataBuilder metadata, ProgramTypes program)
         return _composedTypes.TryGetValue(blob, out var known) ? known : _composedTypes[blob] = metadata.AddTypeSpecification(blob);
     }
 
-    /// <summary>A method; nil if its type is not found. Of a generic one it is the code that all classes share.</summary>
+    /// <summary>
+    /// A method reference; nil if its type is not found. For a generic method, it refers to the code shared by all reference types.
+    /// </summary>
     public EntityHandle Method(TypeName owner, MetadataReader assembly, MethodDefinition method)
     {
         if (Type(owner, ProgramTypes.NameOf(assembly)) is not { IsNil: false } type)
@@ -74,7 +78,7 @@ internal sealed class References(MetadataBuilder metadata, ProgramTypes program)
         : program.AssemblyOf(name.FullName) is { } found ? Named(assembly ?? name.AssemblyName?.Name ?? found, name.FullName)
         : default;
 
-    // Structs are written as classes: the compiler asks the type itself.
+    // Structs are written as classes: the compiler checks the type itself.
     private bool TryWrite(TypeName name, string? assembly, BlobBuilder to)
     {
         var encoder = new SignatureTypeEncoder(to);
@@ -129,7 +133,7 @@ internal sealed class References(MetadataBuilder metadata, ProgramTypes program)
             CopyNumber(ref from, to);
         }
 
-        // The result comes before the parameters.
+        // The return type comes before the parameters.
         CopyTypes(CopyNumber(ref from, to) + 1, assembly, ref from, to);
     }
 

@@ -4,7 +4,7 @@ using Granary.Testing;
 
 namespace Granary.Benchmarks.Training;
 
-/// <summary>The <c>train</c> command: writes the profile by which the native server is compiled.</summary>
+/// <summary>The <c>train</c> command: writes the profile that guides the native server's compilation.</summary>
 internal static class TrainCommand
 {
     // A method with fewer counts ran only at the start, or on a timer. It gets no profile, and is compiled as usual.
@@ -43,7 +43,7 @@ internal static class TrainCommand
         return $".NET {Environment.Version.ToString(2)}\nOrleans {orleans[0]}.{orleans[1]}\n";
     }
 
-    // Those of the server, of .NET and of ASP.NET.
+    // The assemblies of the server, .NET and ASP.NET Core.
     private static IEnumerable<string> Assemblies() =>
         ((string[])[GranaryProgram.OnRuntime, typeof(object).Assembly.Location, typeof(Microsoft.AspNetCore.Http.HttpContext).Assembly.Location])
         .SelectMany(static file => Directory.GetFiles(Path.GetDirectoryName(file)!, "*.dll").Order(StringComparer.Ordinal));

@@ -4,7 +4,7 @@ using Grpc.Core;
 
 namespace Granary.Benchmarks.Load.Direct;
 
-/// <summary>A call that waits for its answer.</summary>
+/// <summary>A call that is waiting for its response.</summary>
 internal abstract class DirectCall
 {
     private const int PrefixBytes = 5;
@@ -13,10 +13,10 @@ internal abstract class DirectCall
     private byte[]? _message;
     private int _received;
 
-    /// <summary>The request with its prefix, as far as it is not sent.</summary>
+    /// <summary>The unsent part of the length-prefixed request.</summary>
     public ReadOnlyMemory<byte> Unsent { get; set; }
 
-    /// <summary>How much of the request the server takes now.</summary>
+    /// <summary>The stream's flow-control window.</summary>
     public long Window { get; set; }
 
     private int Length => BinaryPrimitives.ReadInt32BigEndian(_prefix.AsSpan(1));
@@ -57,14 +57,15 @@ internal abstract class DirectCall
     protected abstract void Answer(ReadOnlySequence<byte> message);
 }
 
-/// <param name="deserializer">Makes the answer of its message.</param>
+/// <param name="deserializer">Deserializes the response message.</param>
 internal sealed class DirectCall<TResponse>(Func<DeserializationContext, TResponse> deserializer) : DirectCall
     where TResponse : class
 {
-    // Its continuations run at once, on the connection's thread: the client's next request is sent with those of all others that were answered.
+    // Continuations run inline on the connection's thread, so the client's next request is sent together with those of the other clients
+    // that got responses.
     private readonly TaskCompletionSource<TResponse?> _answer = new();
 
-    /// <summary>The answer; null if there is none.</summary>
+    /// <summary>The response; null if there is none.</summary>
     public Task<TResponse?> Response => _answer.Task;
 
     public override void Fail() => _answer.TrySetResult(null);

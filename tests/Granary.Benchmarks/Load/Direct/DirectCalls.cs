@@ -6,8 +6,8 @@ using Grpc.Core;
 namespace Granary.Benchmarks.Load.Direct;
 
 /// <summary>
-/// Makes unary calls by a <see cref="DirectConnection"/>. gRPC's own client takes as much of the processor for a call as the server, and they share it. A call
-/// that is not answered is an error; it is made again by that client, which can tell why.
+/// Makes unary calls over a <see cref="DirectConnection"/>. The gRPC client library uses as much CPU per call as the server, and they share
+/// the machine. A call without a response is an error: it is repeated with the library, which can report the cause.
 /// </summary>
 internal sealed class DirectCalls : CallInvoker, IDisposable
 {
@@ -19,8 +19,8 @@ internal sealed class DirectCalls : CallInvoker, IDisposable
     private volatile bool _isDisposed;
 
     /// <param name="endpoint">The server.</param>
-    /// <param name="credentials">Who the client is, and whom it trusts.</param>
-    /// <param name="library">Calls of the same server by gRPC's own client.</param>
+    /// <param name="credentials">The client's token and trusted CA.</param>
+    /// <param name="library">The gRPC library's invoker for the same server.</param>
     public DirectCalls(Uri endpoint, Credentials? credentials, CallInvoker library)
     {
         (_endpoint, _token, _library) = (endpoint, credentials?.Token, library);
@@ -55,7 +55,7 @@ internal sealed class DirectCalls : CallInvoker, IDisposable
     public override AsyncDuplexStreamingCall<TRequest, TResponse> AsyncDuplexStreamingCall<TRequest, TResponse>(
         Method<TRequest, TResponse> method, string? host, CallOptions options) => throw new NotSupportedException();
 
-    /// <summary>Ends the connection. Calls that wait fail as cancelled.</summary>
+    /// <summary>Closes the connection. Pending calls fail as canceled.</summary>
     public void Dispose()
     {
         _isDisposed = true;
@@ -99,7 +99,7 @@ internal sealed class DirectCalls : CallInvoker, IDisposable
         return [.. block];
     }
 
-    /// <summary>A request behind its prefix: a byte that says that it is not compressed, and its length.</summary>
+    /// <summary>A request with its gRPC prefix: a byte that marks it as uncompressed, and its length.</summary>
     private sealed class Message : SerializationContext
     {
         private const int PrefixBytes = 5;

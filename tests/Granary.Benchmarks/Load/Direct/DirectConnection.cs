@@ -6,12 +6,12 @@ using System.Net.Sockets;
 namespace Granary.Benchmarks.Load.Direct;
 
 /// <summary>
-/// One HTTP/2 connection for small unary calls, which takes as little of the processor as may be: a thread of its own waits for answers, and sends in one
-/// piece what the clients ask next.
+/// An HTTP/2 connection for small unary calls that uses as little CPU as possible. A dedicated thread reads the responses, and sends the
+/// clients' next requests in one write.
 /// </summary>
 internal sealed class DirectConnection : IDisposable
 {
-    // The server may send so much before it hears of it that we have taken it.
+    // The number of bytes received before a window update is sent.
     private const int WindowUpdateBytes = 1 << 28;
 
     private readonly TcpClient _socket;
@@ -45,9 +45,9 @@ internal sealed class DirectConnection : IDisposable
         _thread.Start();
     }
 
-    /// <summary>Sends a request, or leaves that to the connection's thread if it is the caller.</summary>
-    /// <param name="headers">As a block of HTTP/2.</param>
-    /// <param name="call">With its request.</param>
+    /// <summary>Sends a request. On the connection's own thread, the send is deferred to that thread's next write.</summary>
+    /// <param name="headers">An HTTP/2 header block.</param>
+    /// <param name="call">The call, with its request.</param>
     public void Send(ReadOnlySpan<byte> headers, DirectCall call)
     {
         var isOwnThread = _gate.IsHeldByCurrentThread;
@@ -114,7 +114,7 @@ internal sealed class DirectConnection : IDisposable
         }
         catch (Exception exception) when (exception is IOException or ObjectDisposedException)
         {
-            // The calls that wait are told below.
+            // Pending calls are completed below.
         }
 
         lock (_gate)
@@ -191,7 +191,7 @@ internal sealed class DirectConnection : IDisposable
     {
         if (isEnd && _calls.Remove(stream, out var call))
         {
-            // What is not sent by now is not wanted.
+            // The unsent rest of the request is no longer needed.
             call.Unsent = default;
             call.End();
         }
@@ -224,7 +224,7 @@ internal sealed class DirectConnection : IDisposable
         }
     }
 
-    // Sends as much as the windows have room for; true when that is all.
+    // Sends as much as the flow-control windows allow. Returns true if the whole request was sent.
     private bool TrySend(int stream, DirectCall call)
     {
         while (!call.Unsent.IsEmpty)

@@ -2,15 +2,15 @@ using System.Buffers.Binary;
 
 namespace Granary.Benchmarks.Load.Direct;
 
-/// <summary>What a client of RFC 9113 has to know of frames.</summary>
+/// <summary>The parts of RFC 9113 framing that a client needs.</summary>
 internal static class Http2
 {
     public const int FrameHeaderBytes = 9;
 
-    /// <summary>The largest payload that everybody takes.</summary>
+    /// <summary>The largest payload that every peer must accept.</summary>
     public const int MaxPayloadBytes = 16_384;
 
-    /// <summary>Of a connection and of each stream, until somebody says otherwise.</summary>
+    /// <summary>The default window of a connection and of each stream.</summary>
     public const int InitialWindowBytes = 65_535;
 
     public const int LargestWindowBytes = int.MaxValue;
@@ -22,7 +22,7 @@ internal static class Http2
     public const byte Ping = 6;
     public const byte WindowUpdate = 8;
 
-    /// <summary>Flag of data and headers; the same bit says of settings and pings that they are an answer.</summary>
+    /// <summary>END_STREAM on DATA and HEADERS frames. The same bit is ACK on SETTINGS and PING frames.</summary>
     public const byte EndOfStream = 1;
     public const byte Acknowledgement = 1;
     public const byte EndOfHeaders = 4;
@@ -39,7 +39,7 @@ internal static class Http2
         BinaryPrimitives.WriteInt32BigEndian(frame[5..], stream);
     }
 
-    /// <summary>A header that is sent as it is, by RFC 7541, 6.2.2: it leaves no trace in the server's table.</summary>
+    /// <summary>Writes a literal header without indexing (RFC 7541, 6.2.2), so the server's table is unchanged.</summary>
     public static void WriteHeader(List<byte> block, string name, string value)
     {
         block.Add(0);
@@ -49,7 +49,7 @@ internal static class Http2
 
     private static void WriteText(List<byte> block, string text)
     {
-        // A length of 7 bits, and what goes beyond in bytes of 7 bits each.
+        // The length has a 7-bit prefix, and the rest follows in bytes of 7 bits each.
         const int Most = 127;
         block.Add((byte)Math.Min(text.Length, Most));
         if (text.Length >= Most)
