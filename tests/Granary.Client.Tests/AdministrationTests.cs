@@ -3,7 +3,7 @@ using Grpc.Core;
 
 namespace Granary.Client.Tests;
 
-/// <summary>What an operator does, against both servers, each with a store of its own.</summary>
+/// <summary>Administrative operations against etcd and Granary. Each test has its own store.</summary>
 public sealed class AdministrationTests
 {
     private static readonly TimeSpan Generous = TimeSpan.FromSeconds(60);
@@ -47,7 +47,7 @@ public sealed class AdministrationTests
         await Denied(() => reader.GetAsync("log", Stop));
         await Denied(() => reader.Administration.AddUserAsync("another", "password", Stop));
 
-        // An etcd gives these no status of their own.
+        // etcd returns no specific status code for these errors.
         await Assert.ThrowsAsync<GranaryException>(() => reader.Administration.DefragmentAsync(Stop));
         await Assert.ThrowsAsync<GranaryException>(() => reader.Administration.HashKeysAsync(cancellationToken: Stop));
 
@@ -123,11 +123,11 @@ public sealed class AdministrationTests
         var administration = client.Administration;
         for (var i = 0; i < Pairs; i++)
         {
-            // Nothing of it can be compressed.
+            // Random data is incompressible.
             await client.PutAsync($"{i:00}", RandomNumberGenerator.GetBytes(Bytes), cancellationToken: Stop);
         }
 
-        // An etcd's file grows a moment after what was put.
+        // etcd's database file grows shortly after a put.
         var before = await client.GetStatusAsync(Stop);
         await Eventually.Holds(
             "what was put is in the file",
@@ -160,7 +160,7 @@ public sealed class AdministrationTests
     [Fact]
     public async Task An_etcd_that_leads_is_found_and_hands_over()
     {
-        // A busy machine is to elect nobody by itself.
+        // Long timeouts prevent spontaneous elections on a busy machine.
         await using var group = await EtcdGroup.Start(3, Stop, "--heartbeat-interval=500", "--election-timeout=5000");
         await HandsOver(group.Servers);
     }

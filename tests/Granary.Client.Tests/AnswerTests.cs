@@ -10,7 +10,7 @@ using Microsoft.Extensions.Logging;
 
 namespace Granary.Client.Tests;
 
-/// <summary>What a client makes of answers that are not as they should be, and of unusual ones that are.</summary>
+/// <summary>How the client handles invalid responses, and valid but unusual ones.</summary>
 public sealed class AnswerTests : IAsyncLifetime
 {
     private WebApplication _server = null!;

@@ -1,13 +1,13 @@
 namespace Granary.Client.Tests;
 
-/// <summary>A test of the client against etcd and Granary alike.</summary>
+/// <summary>A client test that runs against both etcd and Granary.</summary>
 public abstract class ClientTest(BothServers servers)
 {
     protected static readonly TimeSpan Generous = TimeSpan.FromSeconds(60);
 
     protected static CancellationToken Stop => TestContext.Current.CancellationToken;
 
-    /// <summary>What the keys of this test begin with.</summary>
+    /// <summary>The prefix of this test's keys.</summary>
     protected string Prefix { get; } = servers.NewPrefix();
 
     protected Server Of(Product product) => servers.Of(product);

@@ -118,7 +118,7 @@ public sealed class CoordinationTests(BothServers servers) : ClientTest(servers)
         await Assert.ThrowsAsync<LeaseLostException>(() => first.ProclaimAsync("again", Stop));
         Assert.Equal("second", (await client.GetLeaderAsync(Prefix, Stop))!.Value.ToString());
 
-        // Whether nobody led in between is seen or not.
+        // The interval without a leader may or may not be observed.
         async Task<string> Next()
         {
             do

@@ -3,7 +3,7 @@ using System.Net.Sockets;
 
 namespace Granary.Client.Tests;
 
-/// <summary>A port where nobody accepts, and whose queue is full: another connection waits for ever.</summary>
+/// <summary>A port that never accepts and whose backlog is full, so a new connection hangs.</summary>
 internal sealed class DeafServer : IDisposable
 {
     private readonly Socket _socket = new(AddressFamily.InterNetwork, SocketType.Stream, ProtocolType.Tcp);

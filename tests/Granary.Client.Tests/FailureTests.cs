@@ -4,7 +4,7 @@ using Grpc.Core;
 
 namespace Granary.Client.Tests;
 
-/// <summary>What a client does when servers are away: it asks another one, and does no write twice.</summary>
+/// <summary>When servers are unavailable, the client fails over to another endpoint and never applies a write twice.</summary>
 public sealed class FailureTests(BothServers servers) : ClientTest(servers)
 {
     [Theory]
@@ -45,7 +45,7 @@ public sealed class FailureTests(BothServers servers) : ClientTest(servers)
             await client.PutAsync(Prefix, "value", cancellationToken: Stop);
         }
 
-        // Also not for many calls at once, each time that it is tried again.
+        // The same holds for many concurrent calls, each time the endpoint is retried.
         await Task.WhenAll(Enumerable.Range(0, 20).Select(async caller =>
         {
             for (var i = 0; i < 500; i++)
@@ -55,7 +55,7 @@ public sealed class FailureTests(BothServers servers) : ClientTest(servers)
         }));
     }
 
-    // One of them begins the connection, and the others wait for it.
+    // One call opens the connection, and the others wait for it.
     [Fact]
     public async Task Many_first_calls_at_once_all_leave_a_server_that_takes_no_connection()
     {
@@ -121,7 +121,7 @@ public sealed class FailureTests(BothServers servers) : ClientTest(servers)
         Assert.All(versions.Values, static version => Assert.Equal(1, version));
         Assert.All(answers, one => Assert.True(one.Value is null || versions.ContainsKey(one.Key) == one.Value, $"{one.Key}: {one.Value}"));
 
-        // True: answered. False: surely not done. Null: nobody knows.
+        // True: acknowledged. False: certainly not applied. Null: outcome unknown.
         async Task<Dictionary<string, bool?>> Write(int writer)
         {
             Dictionary<string, bool?> answers = [];

@@ -2,7 +2,7 @@ using System.Globalization;
 
 namespace Granary.Client.Tests;
 
-/// <summary>Who follows a range has what it holds, whatever comes between.</summary>
+/// <summary>A followed range stays up to date across any interruption.</summary>
 public sealed class FollowingTests(BothServers servers) : ClientTest(servers)
 {
     [Theory]

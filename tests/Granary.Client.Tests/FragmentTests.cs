@@ -5,7 +5,7 @@ using Granary.Protos;
 
 namespace Granary.Client.Tests;
 
-/// <summary>What a server tells in several parts: a revision as a whole, and no more held back than that.</summary>
+/// <summary>The client reassembles a fragmented revision, and buffers no more than that revision.</summary>
 public sealed class FragmentTests
 {
     private static CancellationToken Stop => TestContext.Current.CancellationToken;
@@ -40,7 +40,7 @@ public sealed class FragmentTests
         ],
     };
 
-    /// <summary>Calls of a server whose one watch tells these parts.</summary>
+    /// <summary>A fake server whose only watch delivers these parts.</summary>
     private sealed class Parts(IReadOnlyList<WatchPart> parts) : ICalls
     {
         public Task<TResponse> Ask<TRequest, TResponse>(

@@ -5,7 +5,7 @@ using Microsoft.Extensions.Diagnostics.HealthChecks;
 
 namespace Granary.Client.Tests;
 
-/// <summary>A client as an application has it: from its services, in its health, metrics and traces.</summary>
+/// <summary>The client in an application: dependency injection, health checks, metrics and traces.</summary>
 public sealed class HostingTests(BothServers servers) : ClientTest(servers)
 {
     [Theory]

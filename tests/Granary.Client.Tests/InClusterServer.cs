@@ -7,14 +7,14 @@ using program::Granary.Server;
 
 namespace Granary.Client.Tests;
 
-/// <summary>A Granary in this process, which the tests share: each keeps to keys of its own.</summary>
+/// <summary>An in-process Granary that the tests share. Each test uses its own keys.</summary>
 public sealed class InClusterServer : IAsyncLifetime
 {
     private GranaryHost? _host;
 
     public static InClusterServer? Shared { get; private set; }
 
-    /// <summary>The client of this process; to dispose of it changes nothing.</summary>
+    /// <summary>The in-process client. Disposing it has no effect.</summary>
     public GranaryClient Client => (GranaryClient)_host!.Services.GetRequiredService<IGranaryClient>();
 
     public async ValueTask InitializeAsync()

@@ -3,7 +3,7 @@ using CsCheck;
 
 namespace Granary.Client.Tests;
 
-/// <summary>Keys and ranges of them.</summary>
+/// <summary>Keys and key ranges.</summary>
 public sealed class KeyTests
 {
     private static readonly byte[] Edges = [0, 1, 0x7f, 0xfe, 0xff];

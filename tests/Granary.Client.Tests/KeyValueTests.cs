@@ -2,7 +2,7 @@ using Grpc.Core;
 
 namespace Granary.Client.Tests;
 
-/// <summary>What is put is read, in every way that there is to read.</summary>
+/// <summary>Every kind of read returns what was put.</summary>
 public sealed class KeyValueTests(BothServers servers) : ClientTest(servers)
 {
     [Theory]

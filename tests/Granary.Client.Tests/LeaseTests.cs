@@ -2,7 +2,7 @@ using System.Diagnostics;
 
 namespace Granary.Client.Tests;
 
-/// <summary>A lease lives for as long as its holder does, and says when it is lost.</summary>
+/// <summary>A lease stays alive as long as its holder, and reports when it is lost.</summary>
 public sealed class LeaseTests(BothServers servers) : ClientTest(servers)
 {
     private static readonly TimeSpan Short = TimeSpan.FromSeconds(10);

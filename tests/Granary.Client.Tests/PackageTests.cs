@@ -2,7 +2,7 @@ using System.Diagnostics;
 
 namespace Granary.Client.Tests;
 
-/// <summary>The package, in the hands of a new user: the first example of its README is a program that uses it.</summary>
+/// <summary>Uses the package as a new user would, by running the first example of its README as a program.</summary>
 [Trait(Tier.Name, Tier.Full)]
 public sealed class PackageTests : IDisposable
 {
@@ -62,7 +62,7 @@ public sealed class PackageTests : IDisposable
             [Path.Combine(_directory, "built", "example.dll"), $"--data-dir={_directory}/data", $"--listen-client-urls={address}", $"--advertise-client-urls={address}"]);
         try
         {
-            // The first call waits for the program's start. None of it is compiled ahead of time, and other suites run beside it.
+            // The first call waits for the program to start. It is not precompiled, and other suites run concurrently.
             await using var client = new GranaryClient(new GranaryClientOptions { Endpoints = { address }, CallTimeout = TimeSpan.FromMinutes(2) });
             var put = client.PutAsync("names/ann", "", cancellationToken: Stop);
             if (await Task.WhenAny(put, example.WaitForExitAsync(Stop)) != put)
@@ -89,16 +89,16 @@ public sealed class PackageTests : IDisposable
         }
     }
 
-    // Of the server the library, not the tool.
+    // Packs the server as a library, not as a tool.
     private Task<string> Pack(string project) => Dotnet(
         "pack", Path.Combine(Repository.Root, project), "-c", "Release", "--no-build", "-o", "feed", "-p:MinVerSkip=true", $"-p:Version={Version}", "-p:PackAsTool=false");
 
-    /// <summary>Compiles the program to native code. What would not work there is a warning, and so an error.</summary>
+    /// <summary>Compiles the program with Native AOT. Any incompatibility is a warning, and therefore an error.</summary>
     private async Task Publish()
     {
         await Repository.Tool("get-linker", Stop);
 
-        // The compiler goes to the common folder of packages, where the next run finds it.
+        // The compiler is restored to the shared package folder, where the next run finds it.
         var compiler = Directory.CreateDirectory(Path.Combine(_directory, "compiler")).FullName;
         await File.WriteAllTextAsync(
             Path.Combine(compiler, "compiler.csproj"),
@@ -111,7 +111,7 @@ public sealed class PackageTests : IDisposable
     /// <summary>Writes a program: the first example in a package's README.</summary>
     private async Task WriteExample(string project, params string[] packages)
     {
-        // The package goes to a folder of its own: in the common one another version of it would be kept.
+        // The package is restored to a private folder, because the shared one would keep a stale version of it.
         await Write("nuget.config", $"""
             <configuration>
               <config><add key="globalPackagesFolder" value="packages" /></config>

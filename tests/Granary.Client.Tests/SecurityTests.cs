@@ -4,7 +4,7 @@ using Grpc.Core;
 
 namespace Granary.Client.Tests;
 
-/// <summary>A client calls as a user, by password or by certificate.</summary>
+/// <summary>A client authenticates with a password or a certificate.</summary>
 public sealed class SecurityTests(BothServers servers) : ClientTest(servers)
 {
     [Theory]
@@ -22,7 +22,7 @@ public sealed class SecurityTests(BothServers servers) : ClientTest(servers)
         await using var updates = client.WatchAsync("a", new WatchOptions { ReportProgress = true }, Stop).GetAsyncEnumerator(Stop);
         Assert.True(await updates.MoveNextAsync());
 
-        // Tokens are forgotten.
+        // A restart invalidates all tokens.
         await server.Kill(Stop);
         await server.StartAgain(Stop);
         var saved = 0L;

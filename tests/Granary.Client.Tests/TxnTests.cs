@@ -1,6 +1,6 @@
 namespace Granary.Client.Tests;
 
-/// <summary>A txn reads like its condition.</summary>
+/// <summary>The txn builder and its conditions.</summary>
 public sealed class TxnTests(BothServers servers) : ClientTest(servers)
 {
     [Theory]

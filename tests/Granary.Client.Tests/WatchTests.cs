@@ -2,7 +2,9 @@ using System.Globalization;
 
 namespace Granary.Client.Tests;
 
-/// <summary>Who watches is told of each change once, in order, whatever breaks meanwhile. GRANARY_WATCH_CUTS has it broken more often.</summary>
+/// <summary>
+/// A watcher receives each change once and in order, across any interruption. GRANARY_WATCH_CUTS sets the number of interruptions.
+/// </summary>
 public sealed class WatchTests(BothServers servers, ITestOutputHelper output) : ClientTest(servers)
 {
     private static int Cuts => Tier.Count(quick: 3, full: 8, "GRANARY_WATCH_CUTS");
@@ -133,7 +135,7 @@ public sealed class WatchTests(BothServers servers, ITestOutputHelper output) : 
         using var seconds = new PeriodicTimer(TimeSpan.FromSeconds(1));
         for (var cut = 0; cut < Cuts; cut++)
         {
-            // Each time it is cut while events flow, once some have come over the new connection.
+            // Each cut happens while events flow, after some have arrived over the new connection.
             var seen = Volatile.Read(ref count);
             await seconds.WaitForNextTickAsync(Stop);
             await Reaches(seen + 1);

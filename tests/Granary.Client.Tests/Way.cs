@@ -1,14 +1,14 @@
 namespace Granary.Client.Tests;
 
-/// <summary>To what a client leads, and how.</summary>
+/// <summary>The server and transport that a client uses.</summary>
 public enum Way
 {
-    /// <summary>To etcd, by gRPC.</summary>
+    /// <summary>etcd, over gRPC.</summary>
     Etcd,
 
-    /// <summary>To Granary, by gRPC.</summary>
+    /// <summary>Granary, over gRPC.</summary>
     Granary,
 
-    /// <summary>To the Granary of this process, by calls of grains.</summary>
+    /// <summary>The in-process Granary, through grain calls.</summary>
     InCluster,
 }

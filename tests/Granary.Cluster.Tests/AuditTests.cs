@@ -6,7 +6,9 @@ using Grpc.Core;
 
 namespace Granary.Cluster.Tests;
 
-/// <summary>The audit log: who did what, no value ever, and no answer without its line, though the process is killed.</summary>
+/// <summary>
+/// The audit log records each caller and action, never a value, and has a line for every response even if the process is killed.
+/// </summary>
 [Trait(Tier.Name, Tier.Full)]
 public sealed class AuditTests : IDisposable
 {
@@ -56,7 +58,7 @@ public sealed class AuditTests : IDisposable
             Assert.True(watch.ResponseStream.Current.Canceled);
         }
 
-        // The console asks for the keys below a prefix by a request of its own.
+        // The console lists the keys under a prefix with its own kind of request.
         using (var http = new HttpClient { DefaultRequestHeaders = { { "token", ann.GetValue("token") } } })
         {
             using var answer = await http.PostAsync(
@@ -101,7 +103,7 @@ public sealed class AuditTests : IDisposable
                 }
                 catch (RpcException)
                 {
-                    // Killed.
+                    // The server was killed.
                 }
             },
             Stop)).ToList();
@@ -109,7 +111,7 @@ public sealed class AuditTests : IDisposable
         await server.Kill(Stop);
         await Task.WhenAll(writers);
 
-        // The kill may have cut the last line, and nobody has an answer to that.
+        // The kill may have truncated the last line, whose call got no response.
         var lines = (await System.IO.File.ReadAllTextAsync(File, Stop)).Split('\n');
         var noted = lines[..^1].Select(Key).ToHashSet();
         Assert.Empty(acknowledged.Except(noted));

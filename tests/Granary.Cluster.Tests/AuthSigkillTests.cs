@@ -2,7 +2,7 @@ using Grpc.Core;
 
 namespace Granary.Cluster.Tests;
 
-/// <summary>A server that is killed in the middle of changes of users and roles: each change is there as a whole, or not at all.</summary>
+/// <summary>Kills a server during changes to users and roles. Each change must be atomic.</summary>
 [Trait(Tier.Name, Tier.Full)]
 public sealed class AuthSigkillTests
 {
@@ -43,7 +43,7 @@ public sealed class AuthSigkillTests
             }
             catch (RpcException exception) when (exception.StatusCode is StatusCode.Unavailable or StatusCode.Internal or StatusCode.Cancelled)
             {
-                // Cut off.
+                // The kill interrupted the call.
             }
 
             await killing;
@@ -52,7 +52,7 @@ public sealed class AuthSigkillTests
         }
     }
 
-    // A role that everybody has comes and goes: each time it goes, all users change at once.
+    // A role that all users have is repeatedly added and deleted. Each deletion changes all users atomically.
     private Google.Protobuf.IMessage Next(Random random)
     {
         var user = $"u{random.Next(Users)}";

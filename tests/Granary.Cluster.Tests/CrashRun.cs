@@ -5,8 +5,8 @@ using Grpc.Core;
 namespace Granary.Cluster.Tests;
 
 /// <summary>
-/// One server under load that is killed with SIGKILL again and again. Every value that is ever written is unique to its attempt, and after
-/// each restart every revision since the last check is read and compared with the one before it.
+/// Repeatedly kills a loaded server with SIGKILL. Every written value is unique to its attempt. After each restart, every revision since
+/// the last check is read and compared with the one before it.
 /// </summary>
 internal sealed class CrashRun(Server server, int seed, bool compacting, CancellationToken cancellationToken)
 {
@@ -17,10 +17,10 @@ internal sealed class CrashRun(Server server, int seed, bool compacting, Cancell
     private readonly Random _random = new(seed);
     private readonly ConcurrentDictionary<long, Acknowledged> _acknowledged = new();
 
-    // Where each unique value was seen to be written, over all rounds.
+    // The revision at which each unique value was written, over all rounds.
     private readonly Dictionary<ByteString, long> _written = [];
 
-    // What the reader got lately, to be held against the history after the next restart; bounded by what a check can re-read.
+    // The reader's recent responses, to compare with the history after the next restart. Bounded by what a check can re-read.
     private readonly Queue<RangeResponse> _reads = new();
     private long _attempts;
     private long _checkedRevision = 1;
@@ -169,8 +169,8 @@ internal sealed class CrashRun(Server server, int seed, bool compacting, Cancell
         var from = _checkedRevision;
         if (compacting)
         {
-            // A compaction whose answer was lost may have gone further than the last acknowledged one, so the first readable revision is searched.
-            // A read of revision 0 is one of the current state.
+            // A compaction whose response was lost may have gone beyond the last acknowledged one, so this searches for the first readable
+            // revision. Revision 0 would read the current state.
             if (_compacted > 1)
             {
                 var refused = await Assert.ThrowsAsync<RpcException>(() => State(_compacted - 1));

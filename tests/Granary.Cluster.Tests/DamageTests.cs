@@ -3,8 +3,8 @@ using Google.Protobuf;
 namespace Granary.Cluster.Tests;
 
 /// <summary>
-/// Pitfall 20271: a damaged page ended etcd with a crash at start. Here everything read at start has a checksum: the server refuses with
-/// the file's name, and destroys nothing, so that with the file mended everything is back.
+/// In etcd issue 20271, a damaged page crashed the server at startup. Granary checksums everything that it reads at startup. It refuses to
+/// start, names the file and destroys nothing, so repairing the file restores all data.
 /// </summary>
 public sealed class DamageTests
 {
@@ -102,7 +102,7 @@ public sealed class DamageTests
         Assert.All(answer.Kvs, pair => Assert.Equal(1000, pair.Value.Length));
     }
 
-    // What holds data: RocksDB begins a new manifest and options file whenever it is opened.
+    // Only the data files: RocksDB creates a new manifest and options file whenever it is opened.
     private static Dictionary<string, byte[]> Contents(string data) =>
         Directory.GetFiles(Path.Combine(data, "log"), "*.segment").Concat(Directory.GetFiles(Path.Combine(data, "store"), "*.sst"))
             .ToDictionary(path => path, File.ReadAllBytes);

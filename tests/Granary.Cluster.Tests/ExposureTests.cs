@@ -1,6 +1,6 @@
 namespace Granary.Cluster.Tests;
 
-/// <summary>What of a server can be reached from outside of its process.</summary>
+/// <summary>The parts of a server that are reachable from outside its process.</summary>
 public sealed class ExposureTests
 {
     private const string Listening = "0A";

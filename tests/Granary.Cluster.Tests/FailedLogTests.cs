@@ -3,7 +3,9 @@ using Grpc.Core;
 
 namespace Granary.Cluster.Tests;
 
-/// <summary>A server that can write no more tells its callers, says why, and ends with a code of its own, so that it is started again.</summary>
+/// <summary>
+/// A server that can no longer write fails its callers, logs the cause, and exits with a dedicated code so that it is restarted.
+/// </summary>
 public sealed class FailedLogTests
 {
     private const int ExitCode = 74;
@@ -18,7 +20,7 @@ public sealed class FailedLogTests
         var written = await Put(server, "before");
         var health = LastHealth(server);
 
-        // strace slows every system call down, so it leaves as soon as the log has failed.
+        // strace slows every system call down, so it detaches as soon as the log has failed.
         await using (await FailingFlush.Begin(server, Stop))
         {
             await FailsAtLast(server);
@@ -65,7 +67,7 @@ public sealed class FailedLogTests
         await FailsAtLast(server);
         await MustEnd(server, health, "was truncated");
 
-        // Who cut the file may have taken records with it: it is not started as if nothing had been.
+        // Truncating the file may have removed records, so the server refuses to start.
         var refused = await server.StartExpectingRefusal(Stop);
         Assert.Contains("The log is damaged", refused.Said, StringComparison.Ordinal);
         Array.ForEach(segments, segment => SetLength(segment, length));
@@ -73,7 +75,7 @@ public sealed class FailedLogTests
         Assert.Equal(written, await Get(server, "before"));
     }
 
-    /// <summary>What a server says of its health in the end: for a moment whoever asks for it is told.</summary>
+    /// <summary>The server's last health response. It remains available briefly before the server exits.</summary>
     private static async Task<string> LastHealth(Server server)
     {
         var last = "";
@@ -87,7 +89,7 @@ public sealed class FailedLogTests
                 }
                 catch (HttpRequestException)
                 {
-                    // It ends.
+                    // The server is exiting.
                 }
 
                 return !server.IsRunning;

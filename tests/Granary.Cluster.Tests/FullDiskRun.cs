@@ -5,8 +5,8 @@ using Grpc.Core;
 namespace Granary.Cluster.Tests;
 
 /// <summary>
-/// A server under puts, deletions, leases, a watch, compactions, reads and snapshots while its disk fills and empties. Each writer has keys
-/// of its own, and each value is unique, so that what must be there at the end is known.
+/// Runs puts, deletions, leases, a watch, compactions, reads and snapshots while a server's disk fills and empties. Each writer has its own
+/// keys and each value is unique, so the expected final state is known.
 /// </summary>
 internal sealed class FullDiskRun(Server server, int seed, CancellationToken cancellationToken)
 {
@@ -19,7 +19,7 @@ internal sealed class FullDiskRun(Server server, int seed, CancellationToken can
     private readonly ConcurrentDictionary<long, (ByteString Key, ByteString? Value)> _acknowledged = new();
     private readonly ConcurrentDictionary<long, List<Event>> _watched = new();
 
-    // By key: what it has by the last answer, and what it may have instead, since a call went unanswered.
+    // For each key: its value according to the last response, and the values that it may have instead because a call got no response.
     private readonly ConcurrentDictionary<ByteString, (ByteString? Known, List<ByteString?> Possible)> _keys = new();
     private readonly CancellationTokenSource _ending = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
     private readonly CancellationTokenSource _written = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
@@ -71,7 +71,7 @@ internal sealed class FullDiskRun(Server server, int seed, CancellationToken can
         await Task.WhenAll(_tasks);
     }
 
-    /// <summary>Everything acknowledged is there, and was seen by the watch, once.</summary>
+    /// <summary>Checks that every acknowledged write is stored, and that the watch saw it once.</summary>
     public async Task Check()
     {
         foreach (var (key, (known, possible)) in _keys)
@@ -115,7 +115,7 @@ internal sealed class FullDiskRun(Server server, int seed, CancellationToken can
             }
             catch (RpcException exception) when (exception.StatusCode == StatusCode.ResourceExhausted)
             {
-                // Refused, so not done.
+                // The write was rejected, so it was not applied.
                 Assert.Equal("etcdserver: mvcc: database space exceeded", exception.Status.Detail);
                 await Task.Delay(10, cancellationToken);
             }
@@ -170,7 +170,7 @@ internal sealed class FullDiskRun(Server server, int seed, CancellationToken can
 
     private Task Compact() => Repeat(TimeSpan.FromMilliseconds(300), async () =>
     {
-        // Well behind: the watch is not to be overtaken.
+        // Stays well before the watch's position, so that the compaction does not overtake it.
         var to = Interlocked.Read(ref _watchedTo) - 20;
         if (to > 1)
         {
@@ -189,7 +189,7 @@ internal sealed class FullDiskRun(Server server, int seed, CancellationToken can
         Interlocked.Increment(ref _snapshots);
     });
 
-    // A full disk refuses some, or has them wait; nothing else may happen to them.
+    // A full disk may reject or delay these calls, but must not cause any other failure.
     private async Task Repeat(TimeSpan pause, Func<Task> action)
     {
         while (!_ending.IsCancellationRequested)

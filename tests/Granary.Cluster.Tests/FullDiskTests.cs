@@ -3,7 +3,7 @@ using Grpc.Core;
 
 namespace Granary.Cluster.Tests;
 
-/// <summary>A server whose disk is full: it refuses what takes space, loses nothing, and goes on by itself when there is room.</summary>
+/// <summary>A server with a full disk rejects writes that need space, loses nothing, and recovers by itself when space is freed.</summary>
 [Trait(Tier.Name, Tier.Full)]
 public sealed class FullDiskTests
 {
@@ -31,13 +31,13 @@ public sealed class FullDiskTests
             var before = run.Puts;
             await Eventually.Holds("puts go on", () => Task.FromResult(run.Puts >= before + 20), Deadline, Stop);
 
-            // To the last byte, or so that deletions and compactions go on.
+            // Fills the disk completely, or leaves enough space for deletions and compactions.
             var leaving = round % 2 == 0 ? 0 : (80 + random.Next(20)) << 20;
             await HoldsWhileFull("a put is refused", () => IsRefused(server));
             await HoldsWhileFull("/health says so", async () => await PlainHttp.Get(server.Address + "/health", Stop) is """{"health":"false","reason":"ALARM NOSPACE"}""" + "\n");
             await HoldsWhileFull("etcdctl says so", async () => (await Tool.Etcdctl(server, Stop, "endpoint", "health")).All.Contains("NOSPACE", StringComparison.Ordinal));
 
-            // Filled again each time, since the server gives some of its own back.
+            // Refills the disk each time, because the server releases some of its own space.
             Task HoldsWhileFull(string what, Func<Task<bool>> condition) => Eventually.Holds(
                 what,
                 () =>

@@ -5,7 +5,9 @@ using Grpc.Core;
 
 namespace Granary.Cluster.Tests;
 
-/// <summary>Many large answers at once: they share a bounded memory, delay no small one, and the memory goes back to the system.</summary>
+/// <summary>
+/// Many concurrent large responses share a bounded amount of memory and delay no small response. The memory then returns to the system.
+/// </summary>
 [Trait(Tier.Name, Tier.Full)]
 public sealed class LargeAnswerTests
 {
@@ -14,13 +16,13 @@ public sealed class LargeAnswerTests
     private const int Callers = 60;
     private const long Budget = 256 << 20;
 
-    // An answer that has begun is finished, and what is done is garbage for a while: together far below what all of them would take.
-    // The more so the less the collector gets of the processors.
+    // A response that has started is finished, and completed ones remain as garbage for a while, longer when the collector gets little CPU.
+    // Together that is far less than all responses would take.
     private const long Begun = 1280L << 20;
 
     private static readonly TimeSpan Generous = TimeSpan.FromSeconds(120);
 
-    // The answers are counted, not made into objects: this process is not the one to measure.
+    // The responses are counted but not parsed, since this process is not the one being measured.
     private static readonly Marshaller<Size> Counted = new(
         static (_, _) => throw new NotSupportedException(), static context => new Size(context.PayloadAsReadOnlySequence().Length));
 
@@ -142,7 +144,7 @@ public sealed class LargeAnswerTests
             Assert.Equal(1, (await kv.RangeAsync(new RangeRequest { Key = Key(0) }, cancellationToken: Stop)).Count);
         }
 
-        // The slow client has left.
+        // The slow client has disconnected.
         Assert.Equal(Values, (await kv.RangeAsync(Everything, cancellationToken: Stop)).Count);
         await Eventually.Holds("all is given back", async () => await Metric(server, "granary_answers_memory_bytes") == 0, Generous, Stop);
     }
@@ -159,7 +161,7 @@ public sealed class LargeAnswerTests
         }
     }
 
-    /// <summary>Asks for everything, and does not read it until what is returned is disposed: that takes all there is.</summary>
+    /// <summary>Requests all keys, and does not read the response until the result is disposed. That uses the whole budget.</summary>
     private static async Task<IDisposable> TakeTheBudget(Server server)
     {
         var slow = Channels.RawHttp2(server.Address);
@@ -233,7 +235,7 @@ public sealed class LargeAnswerTests
 
     private sealed record Size(long Bytes);
 
-    /// <summary>An answer that nobody reads, for as long as it is referred to.</summary>
+    /// <summary>A response that stays unread for as long as it is referenced.</summary>
     private sealed class Unread(HttpClient client, HttpResponseMessage answer) : IDisposable
     {
         public void Dispose()

@@ -3,7 +3,7 @@ using Grpc.Core;
 
 namespace Granary.Cluster.Tests;
 
-/// <summary>How large a write may be is what <c>--max-request-bytes</c> says, as in etcd, and nothing else.</summary>
+/// <summary>As in etcd, only <c>--max-request-bytes</c> limits the size of a write.</summary>
 [Trait(Tier.Name, Tier.Full)]
 public sealed class LargeRequestTests
 {

@@ -4,7 +4,7 @@ using Grpc.Core;
 
 namespace Granary.Cluster.Tests;
 
-/// <summary>What becomes of leases while the server's process stands still: nothing.</summary>
+/// <summary>Leases do not age while the server's process is paused.</summary>
 [Trait(Tier.Name, Tier.Full)]
 public sealed class LeasePauseTests
 {
@@ -38,7 +38,7 @@ public sealed class LeasePauseTests
             Signals.Send(server.ProcessId, Signals.Continue);
             var resumed = Stopwatch.GetTimestamp();
 
-            // What nobody renews had some of its time left, has it still, and ends with it.
+            // A lease that is not renewed keeps its remaining TTL, and expires after it.
             var atOnce = (await leases.LeaseTimeToLiveAsync(new LeaseTimeToLiveRequest { ID = 2 }, cancellationToken: Stop)).TTL;
             Assert.True(atOnce >= 1 || Stopwatch.GetElapsedTime(resumed) > TimeSpan.FromSeconds(2), $"{atOnce} s were left");
             await Eventually.Holds(
@@ -61,7 +61,7 @@ public sealed class LeasePauseTests
             async () => (await kv.RangeAsync(new RangeRequest { Key = Key(1) }, cancellationToken: Stop)).Count == 0, Generous, Stop);
     }
 
-    /// <summary>Renews as clients do: a third of the time after the last answer. It waits for an answer as long as that takes.</summary>
+    /// <summary>Renews as clients do, a third of the TTL after the last response. Waits for each response without a timeout.</summary>
     private static async Task KeepAlive(Lease.LeaseClient leases, long id, CancellationToken cancellationToken)
     {
         try

@@ -5,12 +5,12 @@ using Granary.Testing;
 
 namespace Granary.Cluster.Tests;
 
-/// <summary>What becomes of leases when the server is killed and started again.</summary>
+/// <summary>Leases across a SIGKILL and restart of the server.</summary>
 [Trait(Tier.Name, Tier.Full)]
 public sealed class LeaseSigkillTests
 {
     private const int Leases = 100;
-    // Long enough that a busy machine gets round to renewing.
+    // Long enough for a busy machine to renew in time.
     private const int TtlSeconds = 10;
 
     private static readonly TimeSpan Generous = TimeSpan.FromSeconds(60);
@@ -29,7 +29,7 @@ public sealed class LeaseSigkillTests
             await kv.PutAsync(new PutRequest { Key = Key(id), Lease = id }, cancellationToken: Stop);
         }));
 
-        // Little of their time is left when the server goes.
+        // Little of their TTL remains when the server is killed.
         await Eventually.Holds(
             "the first one has used up half of its time",
             async () => (await TimeToLive(leases, 1)).TTL < TtlSeconds / 2,
@@ -57,7 +57,7 @@ public sealed class LeaseSigkillTests
             Stop);
         Assert.True(await watch.ResponseStream.MoveNext(Stop));
 
-        // One of the short ones goes on being renewed.
+        // One of the short leases keeps being renewed.
         using var ended = CancellationTokenSource.CreateLinkedTokenSource(Stop);
         var renewing = Renew(leases, 1, ended.Token);
         for (var left = Leases - 2; left > 0;)
@@ -98,7 +98,7 @@ public sealed class LeaseSigkillTests
             }));
             var revision = (await leases.LeaseRevokeAsync(new LeaseRevokeRequest { ID = 7 }, cancellationToken: Stop)).Header.Revision;
 
-            // One of them comes again at once.
+            // One of them is created again immediately.
             var again = await kv.PutAsync(new PutRequest { Key = Name("lease/10000") }, cancellationToken: Stop);
             Assert.Equal(revision + 1, again.Header.Revision);
             await server.Kill(Stop);
@@ -189,7 +189,7 @@ public sealed class LeaseSigkillTests
     private static async Task<LeaseTimeToLiveResponse> TimeToLive(Lease.LeaseClient leases, long id) =>
         await leases.LeaseTimeToLiveAsync(new LeaseTimeToLiveRequest { ID = id, Keys = true }, cancellationToken: Stop);
 
-    /// <summary>Renews a lease over and over, each time as soon as the last one was answered and a tick has passed.</summary>
+    /// <summary>Renews a lease repeatedly, one tick after each response.</summary>
     private static async Task Renew(Lease.LeaseClient leases, long id, CancellationToken cancellationToken)
     {
         using var stream = leases.LeaseKeepAlive(cancellationToken: Stop);

@@ -1,6 +1,6 @@
 namespace Granary.Cluster.Tests;
 
-/// <summary>What a server keeps when it is killed at any moment, and the scenarios in which etcd once did not.</summary>
+/// <summary>Durability across a SIGKILL at any moment, including scenarios in which etcd once lost data.</summary>
 public sealed class SigkillTests
 {
     private static CancellationToken Stop => TestContext.Current.CancellationToken;
@@ -15,25 +15,25 @@ public sealed class SigkillTests
     [Trait(Tier.Name, Tier.Full)]
     public Task Pitfall_13766_index_revision_and_data_come_back_together() =>
 
-        // etcd persisted the applied index apart from the data. Here index, revision and data of a record are one batch of the store, and
-        // the families are flushed to one point: replay begins right behind it, so no record is applied twice or left out, which
-        // versions and revisions would show.
+        // etcd persisted the applied index separately from the data. Granary writes a record's index, revision and data in one store batch,
+        // and flushes all families to the same point. Replay starts right after that point, so no record is applied twice or skipped, which
+        // versions and revisions would reveal.
         Crash(Tier.Count(quick: 1, full: 3), compacting: false, Subject.IsGranary ? ["--initial-range-splits=key-2"] : []);
 
     [Fact]
     [Trait(Tier.Name, Tier.Native)]
     public Task Pitfalls_17780_and_18667_a_crash_during_compaction_keeps_the_revision_and_the_compacted_revision() =>
 
-        // 17780: the current revision was derived from what a half-done compaction had left. Here it is stored on its own.
-        // 18667: members that had and had not compacted yet answered a txn differently. Here what can be read depends on the logged
-        // compaction alone, not on what is physically gone.
+        // etcd 17780: the current revision was derived from the remains of an unfinished compaction. Granary stores it separately. etcd
+        // 18667: a txn had different results on members that had and had not compacted yet. In Granary, only the logged compaction
+        // determines what can be read, not the physical removal.
         Crash(Math.Max(Tier.Count(quick: 2, full: 5), Rounds / 4), compacting: true, SlowCompaction);
 
     [Fact]
     [Trait(Tier.Name, Tier.Full)]
     public async Task A_server_that_forgot_acknowledged_writes_is_found_out()
     {
-        // The test of the tests: the data directory of an earlier round put back must not pass.
+        // Validates the checks themselves: restoring the data directory of an earlier round must fail them.
         var seed = Random.Shared.Next();
         TestContext.Current.TestOutputHelper!.WriteLine($"seed {seed}");
         await using var server = await Subject.Start(Stop);
@@ -60,7 +60,7 @@ public sealed class SigkillTests
         Assert.True(File.Exists(socket));
         await server.StartAgain(Stop);
 
-        // Whoever comes second takes it from nobody.
+        // A second server cannot take over the data directory.
         var other = $"http://127.0.0.1:{LoopbackPorts.Take()}";
         await using var second = Server.NotStarted(
             Product.Granary, ["--listen-client-urls", $"{other},unix://{socket}", "--advertise-client-urls", other]);
@@ -69,7 +69,7 @@ public sealed class SigkillTests
         Directory.Delete(Path.GetDirectoryName(socket)!, recursive: true);
     }
 
-    // Etcd 3.5 has the same settings under the names it gives to what is experimental.
+    // etcd 3.5 has the same settings under experimental names.
     private static string[] SlowCompaction => Subject.IsGranary
         ? ["--compaction-batch-limit=5", "--compaction-sleep-interval=1ms"]
         : ["--experimental-compaction-batch-limit=5", "--experimental-compaction-sleep-interval=1ms"];

@@ -2,7 +2,7 @@ using Google.Protobuf;
 
 namespace Granary.Cluster.Tests;
 
-/// <summary>A watch whose client does not read costs a bounded memory, whatever passes meanwhile, and loses nothing.</summary>
+/// <summary>A watch whose client does not read uses bounded memory, however much is written, and loses no events.</summary>
 [Trait(Tier.Name, Tier.Full)]
 public sealed class SlowWatcherTests
 {
@@ -18,7 +18,7 @@ public sealed class SlowWatcherTests
         await using var server = await ServerMemory.Start(Stop);
         var kv = new KV.KVClient(server.Channel);
 
-        // A server in use has the buffers of its store and of its log filled, which are bounded for themselves.
+        // First fills the buffers of the store and the log, which have their own bounds.
         await PutAll("before");
         var idle = ServerMemory.Resident(server);
         ServerMemory.ForgetPeak(server);

@@ -1,6 +1,6 @@
 namespace Granary.Cluster.Tests;
 
-/// <summary>Whatever keeps a server from starting is told in one line, without a stack, and by the exit code.</summary>
+/// <summary>Every startup failure is reported in one line without a stack trace, and by the exit code.</summary>
 [Trait(Tier.Name, Tier.Native)]
 public sealed class StartFailureTests
 {

@@ -5,8 +5,9 @@ using Google.Protobuf;
 namespace Granary.Cluster.Tests;
 
 /// <summary>
-/// A deletion of very many keys while many watch: who watches the keys is told of each at one revision, in fragments; the server holds but a
-/// few of them at a time, and a compaction right behind takes nothing away from anyone. GRANARY_DELETED_KEYS has it done with more.
+/// Deletes very many keys while many watchers are active. A watcher of those keys receives every deletion at one revision, in fragments.
+/// The server holds only a few fragments at a time, and an immediate compaction loses no events. GRANARY_DELETED_KEYS sets the number of
+/// keys.
 /// </summary>
 [Trait(Tier.Name, Tier.Full)]
 public sealed class WatchedDeletionTests
@@ -55,7 +56,7 @@ public sealed class WatchedDeletionTests
             await Create(new WatchCreateRequest { Key = Bytes($"elsewhere/{i}"), RangeEnd = i % 2 == 0 ? ByteString.Empty : Bytes($"elsewhere/{i}x") });
         }
 
-        // A server in use has the store's cache filled, which is bounded for itself.
+        // First fills the store's cache, which has its own bound.
         Assert.Equal(there, (await kv.RangeAsync(new RangeRequest { Key = Key(0), RangeEnd = Key(100_000_000), CountOnly = true }, cancellationToken: Stop)).Count);
         var idle = ServerMemory.Resident(server);
         ServerMemory.ForgetPeak(server);

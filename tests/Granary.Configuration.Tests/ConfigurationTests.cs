@@ -4,7 +4,7 @@ using Microsoft.Extensions.Options;
 
 namespace Granary.Configuration.Tests;
 
-/// <summary>An application's settings are those of the store, whatever becomes of its servers.</summary>
+/// <summary>An application's settings track the store across server failures.</summary>
 public sealed class ConfigurationTests
 {
     private static readonly TimeSpan Generous = TimeSpan.FromSeconds(60);
@@ -43,7 +43,7 @@ public sealed class ConfigurationTests
             Assert.Equal([new Shop("blue", 3), new Shop("green", 3), new Shop(null, 3)], seen);
         }
 
-        // The other name of it is gone with its key alone.
+        // Deleting one of two keys that map to the same setting removes only that key's value.
         await client.DeleteAsync("config/Shop:Size", cancellationToken: Stop);
         await Eventually.Holds("the other key counts", () => Task.FromResult(shop.CurrentValue == new Shop(null, 4)), Generous, Stop);
 

@@ -5,8 +5,8 @@ using Grpc.Core;
 namespace Granary.Conformance.Tests;
 
 /// <summary>
-/// What a server said to one request: a message or a status. Two servers never share their ids and terms, so these are
-/// mapped: 0 stays 0, anything else becomes 1, which keeps the rules about where they are set.
+/// A server's response to one request: a message or a status. IDs and terms differ between servers, so they are normalized: 0 stays 0 and
+/// anything else becomes 1, which still checks where they are set.
 /// </summary>
 internal sealed record Answer
 {

@@ -78,7 +78,7 @@ internal static class Calls
         }
     }
 
-    /// <summary>The first answer on a stream to one request.</summary>
+    /// <summary>Sends one request on a stream, and returns the first response.</summary>
     private static async Task<TResponse> First<TRequest, TResponse>(
         AsyncDuplexStreamingCall<TRequest, TResponse> stream, TRequest request, CancellationToken cancellationToken)
     {
@@ -111,7 +111,7 @@ internal static class Calls
         return list;
     }
 
-    /// <summary>Each has a hash of its own, and etcd 3.5 does not say of which revision it is.</summary>
+    /// <summary>Each server has its own hash, and etcd 3.5 does not report the hash's revision.</summary>
     private static HashKVResponse Comparable(HashKVResponse answer)
     {
         answer.Hash = 0;
@@ -119,7 +119,7 @@ internal static class Calls
         return answer;
     }
 
-    /// <summary>What may differ between two answers that mean the same: a second may have passed, and keys come in any order.</summary>
+    /// <summary>Normalizes what may differ between equivalent responses: a second may have passed, and keys come in any order.</summary>
     private static LeaseTimeToLiveResponse Steady(LeaseTimeToLiveResponse left)
     {
         left.TTL = left.TTL > 0 ? 1 : left.TTL;
@@ -129,7 +129,7 @@ internal static class Calls
         return left;
     }
 
-    /// <summary>A unary call whose bytes are ours, to any method of any service, known to the server or not.</summary>
+    /// <summary>A unary call with raw request bytes, to any method of any service, whether or not the server knows it.</summary>
     public static async Task<(Status Status, byte[]? Response)> AskRaw(
         Server server, string service, string method, byte[] request, CancellationToken cancellationToken)
     {

@@ -136,8 +136,8 @@ public sealed class CompactTests(DefaultPair pair) : ConformanceTest(pair), ICla
     [InlineData(true)]
     public async Task Pitfall_own_find_a_delete_and_a_put_of_one_key_at_one_revision_compacted_there_leave_the_put(bool physical)
     {
-        // etcd 3.5.30 dies of this: its index keeps the entry and its store has dropped the record. Ours keys entries by
-        // (revision, sub) and keeps the last entry of the compacted revision. Not asked of etcd, hence the expected values.
+        // This crashes etcd 3.5.30, whose index keeps the entry after its store has dropped the record. Granary keys entries by (revision,
+        // sub) and keeps the last entry of the compacted revision. It is not sent to etcd, hence the explicit expected values.
         await Same(Put("a", "0"));
         if (!Subject.IsGranary)
         {

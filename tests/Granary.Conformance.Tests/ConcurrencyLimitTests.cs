@@ -4,14 +4,14 @@ using static Granary.Conformance.Tests.Requests;
 
 namespace Granary.Conformance.Tests;
 
-/// <summary>What locks and elections write is bounded in shape, size and space as any txn: asked of both.</summary>
+/// <summary>Writes by locks and elections are subject to the same shape, size and quota limits as any txn, on both servers.</summary>
 public sealed class ConcurrencyLimitTests(SmallRequestPair pair) : ConformanceTest(pair), IClassFixture<SmallRequestPair>
 {
     private static readonly ByteString Large = ByteString.CopyFrom(new byte[20_000]);
 
     private long Id => 9_000_000 + (Start * 100);
 
-    // Such a leader is nobody; at first Granary took it for one and had no key to put, nor a way to go on.
+    // A leader without a key is invalid: there is no key to put.
     [Theory]
     [InlineData(0)]
     [InlineData(7)]

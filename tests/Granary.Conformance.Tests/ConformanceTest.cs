@@ -3,10 +3,10 @@ using Xunit.Sdk;
 
 namespace Granary.Conformance.Tests;
 
-/// <summary>A test that says the same thing to both servers of a pair and wants the same answer, to the last field.</summary>
+/// <summary>A test that sends the same requests to both servers of a pair, and expects responses that match in every field.</summary>
 public abstract class ConformanceTest(Pair pair) : IAsyncLifetime
 {
-    // What was said in this test, for the one who has to find out why the answers differ.
+    // This test's requests, for diagnosing a mismatch.
     private readonly List<string> _said = [];
 
     protected static CancellationToken Cancellation => TestContext.Current.CancellationToken;
@@ -34,7 +34,7 @@ public abstract class ConformanceTest(Pair pair) : IAsyncLifetime
 
     internal Task<CompactionResponse> Same(CompactionRequest request) => SameSuccess<CompactionResponse>(request);
 
-    /// <summary>Both refuse, with the code and text that the specification gives.</summary>
+    /// <summary>Both servers reject the request with the specified code and text.</summary>
     internal async Task SameError(Expected expected, IMessage request)
     {
         var answer = await SameAnswer(request);
@@ -44,7 +44,7 @@ public abstract class ConformanceTest(Pair pair) : IAsyncLifetime
         }
     }
 
-    /// <summary>Where etcd 3.5 does something else, the specification's answer is asked of Granary alone.</summary>
+    /// <summary>For cases where etcd 3.5 deviates: only Granary is checked against the specification.</summary>
     internal async Task ErrorOfGranary(Expected expected, IMessage request)
     {
         if (!Subject.IsGranary)

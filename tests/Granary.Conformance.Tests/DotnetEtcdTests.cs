@@ -3,7 +3,7 @@ using Etcdserverpb;
 
 namespace Granary.Conformance.Tests;
 
-/// <summary>The dotnet-etcd package as it is, against both.</summary>
+/// <summary>The unmodified dotnet-etcd package against both servers.</summary>
 public sealed class DotnetEtcdTests(DefaultPair pair) : ConformanceTest(pair), IClassFixture<DefaultPair>
 {
     [Fact]

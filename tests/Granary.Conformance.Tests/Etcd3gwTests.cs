@@ -1,6 +1,8 @@
 namespace Granary.Conformance.Tests;
 
-/// <summary>Debian's python3-etcd3gw, a client of the JSON gateway, as it is: one session against each server, and the same to see.</summary>
+/// <summary>
+/// Debian's unmodified python3-etcd3gw, a client of the JSON gateway. One session runs against each server, and the output must match.
+/// </summary>
 public sealed class Etcd3gwTests(DefaultPair pair) : ConformanceTest(pair), IClassFixture<DefaultPair>
 {
     private const string Session = """

@@ -51,7 +51,7 @@ public sealed class EtcdctlMaintenanceTests(DefaultPair pair) : ConformanceTest(
     [Trait(Tier.Name, Tier.Native)]
     public async Task Check_perf_runs_through()
     {
-        // Whether this machine passes is not ours to say; the command must get its answers.
+        // The verdict depends on the machine. The command only has to get its responses.
         var checkedPerf = await Ctl("check", "perf", "--load=s");
         Assert.Contains("Slowest request took", checkedPerf.All, StringComparison.Ordinal);
         Assert.DoesNotContain("FAIL: too many errors", checkedPerf.All, StringComparison.Ordinal);

@@ -2,7 +2,7 @@ using System.Text.RegularExpressions;
 
 namespace Granary.Conformance.Tests;
 
-/// <summary>etcdctl as a person uses it, on both, and the same on the screen.</summary>
+/// <summary>etcdctl prints the same output for both servers.</summary>
 public sealed partial class EtcdctlTests(DefaultPair pair) : ConformanceTest(pair), IClassFixture<DefaultPair>
 {
     [Fact]

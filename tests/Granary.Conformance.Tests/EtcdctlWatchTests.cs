@@ -4,7 +4,7 @@ using static Granary.Conformance.Tests.Requests;
 
 namespace Granary.Conformance.Tests;
 
-/// <summary>etcdctl's long-running commands as they are: what they print at both is the same.</summary>
+/// <summary>etcdctl's long-running commands print the same output for both servers.</summary>
 public sealed class EtcdctlWatchTests(DefaultPair pair) : ConformanceTest(pair), IClassFixture<DefaultPair>
 {
     private static readonly TimeSpan Generous = TimeSpan.FromSeconds(30);

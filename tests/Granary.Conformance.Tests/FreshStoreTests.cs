@@ -3,7 +3,9 @@ using static Granary.Protos.Compare.Types;
 
 namespace Granary.Conformance.Tests;
 
-/// <summary>What can be seen only on a store that was never written to or never compacted: each test starts its own pair.</summary>
+/// <summary>
+/// Behavior that shows only on a store that was never written or never compacted. Each test starts its own pair of servers.
+/// </summary>
 public sealed class FreshStoreTests
 {
     private static CancellationToken Cancellation => TestContext.Current.CancellationToken;

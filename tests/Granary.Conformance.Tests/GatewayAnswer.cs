@@ -2,7 +2,7 @@ using System.Text.RegularExpressions;
 
 namespace Granary.Conformance.Tests;
 
-/// <summary>What a server said to one HTTP request: status, the headers that clients look at, and the body, to the byte.</summary>
+/// <summary>A server's response to one HTTP request: the status, the headers that clients use, and the exact body.</summary>
 internal sealed partial record GatewayAnswer(int Status, string Headers, string Body)
 {
     private static readonly string[] Watched =
@@ -20,18 +20,19 @@ internal sealed partial record GatewayAnswer(int Status, string Headers, string 
         return new GatewayAnswer((int)response.StatusCode, string.Join('\n', headers), Lines(await response.Content.ReadAsStringAsync(cancellationToken)));
     }
 
-    /// <summary>A body without what no two servers share, and without what Go's library chooses anew for each build of a program.</summary>
+    /// <summary>Normalizes a body by removing server-specific values, and the formatting that Go's library varies between builds.</summary>
     public static string Lines(string body)
     {
         body = Ids().Replace(body, "$1:\"ID\"");
 
-        // So that nobody relies on it, that library puts a blank behind commas, or not, and one of two blanks behind its name.
+        // To keep clients from relying on its format, that library randomly adds a space after commas, and uses one of two space characters
+        // after its name.
         body = Texts().Replace(body, static match => match.Value == ", " ? "," : match.Value).Replace("proto:\u00a0", "proto: ", StringComparison.Ordinal);
 
         // A syntax error has etcd's status and code, but not Go's wording.
         body = SyntaxErrors().Replace(body, "\"invalid character\"");
 
-        // Granary has the names of both generations of gateways in its errors: those of this one must say what the other ones say.
+        // Granary's errors have the field names of both gateway generations. Both sets must have the same values.
         body = BothErrors().Replace(body, "{$2:$1}");
         return BothStreamErrors().Replace(body, "{\"error\":{$1}}");
     }
@@ -39,7 +40,7 @@ internal sealed partial record GatewayAnswer(int Status, string Headers, string 
     [GeneratedRegex(""" "invalid\ character\ (?:[^"\\]|\\.)*" """, RegexOptions.IgnorePatternWhitespace)]
     private static partial Regex SyntaxErrors();
 
-    // Who answers, and when it was founded.
+    // The responding member's identity, and the cluster's creation time.
     [GeneratedRegex("""("(?:cluster_id|member_id|raft_term)"):"\d+" """, RegexOptions.IgnorePatternWhitespace)]
     private static partial Regex Ids();
 

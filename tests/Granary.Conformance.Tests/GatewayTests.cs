@@ -249,7 +249,7 @@ public sealed class GatewayTests(DefaultPair pair) : ConformanceTest(pair), ICla
         await Same("/v3/kv/deleterange", """{"key":"Zm9v"}""");
         await SameLines(2);
 
-        // Lines of different watchers that are told of one revision come in any order.
+        // Lines for different watchers of the same revision can come in any order.
         async Task SameLines(int count)
         {
             var expected = (await etcd.Next(count, Cancellation)).Order(StringComparer.Ordinal);
@@ -292,7 +292,7 @@ public sealed class GatewayTests(DefaultPair pair) : ConformanceTest(pair), ICla
         return await GatewayAnswer.Of(response, Cancellation);
     }
 
-    /// <summary>The lines of one answer that goes on.</summary>
+    /// <summary>The lines of a streaming response.</summary>
     private sealed class Lines(HttpResponseMessage response, StreamReader reader) : IDisposable
     {
         public static async Task<Lines> Open(Server server, string path, string json, CancellationToken cancellationToken)

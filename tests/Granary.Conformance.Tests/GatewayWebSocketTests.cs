@@ -5,7 +5,7 @@ using Granary.Protos;
 
 namespace Granary.Conformance.Tests;
 
-/// <summary>Calls of the gateway over WebSockets, at etcd and at ours: what comes back, message for message.</summary>
+/// <summary>Gateway calls over WebSockets return the same messages from etcd and Granary.</summary>
 public sealed class GatewayWebSocketTests(DefaultPair pair) : ConformanceTest(pair), IClassFixture<DefaultPair>
 {
     private static readonly HttpClient Http = new();
@@ -40,7 +40,7 @@ public sealed class GatewayWebSocketTests(DefaultPair pair) : ConformanceTest(pa
         async Task SameNext() => Assert.Equal(await Next(etcd), await Next(subject));
     }
 
-    // etcd answers these too, and resets the connection at the same time: what its client gets of it is a matter of luck.
+    // etcd responds to these too, but resets the connection concurrently, so what its client receives is nondeterministic.
     [Theory]
     [InlineData("/v3/kv/range", """{"key":"Zm9v"}""")]
     [InlineData("/v3/kv/put", """{"key":""}""")]

@@ -48,7 +48,7 @@ public sealed class HeaderTests(DefaultPair pair) : ConformanceTest(pair), IClas
     [Fact]
     public async Task An_acknowledged_write_is_seen_by_every_read_that_begins_after_it()
     {
-        // Many connections at once, each reading right after its own write: what one batch of writes leaves out would show here.
+        // Many concurrent connections each read right after their own write, which would reveal a write that a batch omitted.
         var writers = Enumerable.Range(0, 16).Select(async writer =>
         {
             using var channel = Channels.To(Pair.Subject.Address);

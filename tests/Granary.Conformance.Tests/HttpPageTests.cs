@@ -1,6 +1,6 @@
 namespace Granary.Conformance.Tests;
 
-/// <summary>The examples for curl do what they say, as they are written.</summary>
+/// <summary>The curl examples work as written.</summary>
 public sealed class HttpPageTests
 {
     private const string Prompt = "$ ";
@@ -23,7 +23,7 @@ public sealed class HttpPageTests
         }
     }
 
-    /// <summary>Each command of curl, with the lines below it up to the next prompt.</summary>
+    /// <summary>Each curl command, with the lines below it up to the next prompt.</summary>
     private static List<(string Command, string Shown)> Examples(string page)
     {
         var examples = new List<(string, string)>();

@@ -5,7 +5,7 @@ using static Granary.Conformance.Tests.Requests;
 
 namespace Granary.Conformance.Tests;
 
-/// <summary>Leases, locks and elections: every rule asked of both.</summary>
+/// <summary>Every rule of leases, locks and elections, on both servers.</summary>
 public sealed class LeaseTests(DefaultPair pair) : ConformanceTest(pair), IClassFixture<DefaultPair>
 {
     private static readonly TimeSpan Generous = TimeSpan.FromSeconds(30);

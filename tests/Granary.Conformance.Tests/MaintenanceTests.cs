@@ -4,7 +4,7 @@ using static Granary.Conformance.Tests.Requests;
 
 namespace Granary.Conformance.Tests;
 
-/// <summary>Alarms, checksums and what a single member says to changes of its cluster: asked of both.</summary>
+/// <summary>Alarms, hashes, and a single member's responses to membership changes, on both servers.</summary>
 public sealed class MaintenanceTests(DefaultPair pair) : ConformanceTest(pair), IClassFixture<DefaultPair>
 {
     private const ulong SomeMember = 5;

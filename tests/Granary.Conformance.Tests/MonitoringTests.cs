@@ -4,7 +4,7 @@ using System.Text.RegularExpressions;
 
 namespace Granary.Conformance.Tests;
 
-/// <summary>What scripts and dashboards read of etcd and of ours besides the data: debug variables and metrics.</summary>
+/// <summary>The debug variables and metrics that scripts and dashboards read from etcd and Granary.</summary>
 public sealed partial class MonitoringTests(DefaultPair pair) : ConformanceTest(pair), IClassFixture<DefaultPair>
 {
     private static readonly HttpClient Http = new();
@@ -51,7 +51,7 @@ public sealed partial class MonitoringTests(DefaultPair pair) : ConformanceTest(
     {
         Assert.Equal(await Read(Pair.Etcd), await Read(Pair.Subject));
 
-        // Some clients give up right behind the head: then the whole body has to be there with it.
+        // Some clients stop reading right after the headers, so the whole body must arrive with them.
         async Task<(HttpStatusCode Status, string? Type, bool HasLength)> Read(Server server)
         {
             using var request = new HttpRequestMessage(path.StartsWith("/v3", StringComparison.Ordinal) ? HttpMethod.Post : HttpMethod.Get, server.Address + path)
@@ -70,7 +70,7 @@ public sealed partial class MonitoringTests(DefaultPair pair) : ConformanceTest(
         var etcd = await Labels(Pair.Etcd);
         var subject = await Labels(Pair.Subject);
 
-        // What is applied at once here is a group of many operations.
+        // Granary applies a group of many operations at a time.
         var both = etcd.Keys.Intersect(subject.Keys).Where(name => !name.StartsWith("etcd_server_apply_duration_seconds", StringComparison.Ordinal)).ToList();
         Assert.True(both.Count > 50, $"only {both.Count} names are common");
         Assert.All(both, name => Assert.Equal(etcd[name], subject[name]));
@@ -81,7 +81,7 @@ public sealed partial class MonitoringTests(DefaultPair pair) : ConformanceTest(
             .GroupBy(line => line[..line.IndexOfAny(['{', ' '])], LabelNames)
             .ToDictionary(series => series.Key, series => string.Join('\n', series.Distinct().Order(StringComparer.Ordinal)));
 
-        // {a,b} for {a="1",b="2"}, and nothing where not even the braces are.
+        // Returns {a,b} for {a="1",b="2"}, and an empty string for a line without braces.
         static string LabelNames(string line) => line.Contains('{', StringComparison.Ordinal)
             ? $"{{{string.Join(',', LabelName().Matches(line).Select(match => match.Groups[1].Value).Order(StringComparer.Ordinal))}}}"
             : "";

@@ -3,7 +3,7 @@ using Granary.Conformance.Tests.Compatibility;
 
 namespace Granary.Conformance.Tests;
 
-/// <summary>An etcd and the subject under test, asked the same things.</summary>
+/// <summary>An etcd and the subject under test, which receive the same requests.</summary>
 public abstract class Pair(params string[] flags) : IAsyncLifetime
 {
     private Server? _etcd;
@@ -64,7 +64,7 @@ public abstract class Pair(params string[] flags) : IAsyncLifetime
 
     private async Task<(Server Etcd, Server Subject)> Start(CancellationToken cancellationToken)
     {
-        // What etcd loses in a crash is not looked at here; without the flushes it is much faster.
+        // etcd's crash durability is not tested here, and it is much faster without flushes.
         var etcd = Server.Start(Product.Etcd, cancellationToken, [.. flags, "--unsafe-no-fsync"]);
         var subject = Testing.Subject.Start(cancellationToken, [.. flags, .. Testing.Subject.IsGranary ? OfGranary : []]);
         try
@@ -84,8 +84,8 @@ public abstract class Pair(params string[] flags) : IAsyncLifetime
     }
 
     /// <summary>
-    /// Brings both to the same revision, compacted there, without a key: whatever an earlier test left behind, the next one
-    /// starts from equal states. Returns the revision.
+    /// Brings both servers to the same revision, compacted and without keys, so that each test starts from equal states. Returns the
+    /// revision.
     /// </summary>
     internal async Task<long> Level(CancellationToken cancellationToken)
     {
@@ -121,7 +121,7 @@ public abstract class Pair(params string[] flags) : IAsyncLifetime
         return (await etcd, await subject);
     }
 
-    /// <summary>The last words of a server that ended though nobody stopped it; empty while both run.</summary>
+    /// <summary>The last log lines of a server that exited unexpectedly; empty while both run.</summary>
     internal string LastWords() => string.Concat(new[] { Etcd, Subject }
         .Where(server => !server.IsRunning)
         .Select(server => $"\n{server.Product} has died:\n{string.Join('\n', server.Log.Split('\n').TakeLast(60))}"));

@@ -4,7 +4,7 @@ using Xunit.Sdk;
 
 namespace Granary.Conformance.Tests;
 
-/// <summary>One watch stream at each server of a pair: told the same, and wanted to tell the same, response by response.</summary>
+/// <summary>One watch stream on each server of a pair. Both get the same requests, and must send the same responses.</summary>
 internal sealed class PairedWatch : IDisposable
 {
     private static readonly TimeSpan Generous = TimeSpan.FromSeconds(30);
@@ -30,7 +30,7 @@ internal sealed class PairedWatch : IDisposable
 
     public Task Create(WatchCreateRequest request) => Send(new WatchRequest { CreateRequest = request });
 
-    /// <summary>Creates a watcher and takes the reply, which is the same.</summary>
+    /// <summary>Creates a watcher, and returns the response, which must match.</summary>
     public async Task<WatchResponse> Created(WatchCreateRequest request)
     {
         await Create(request);
@@ -41,10 +41,10 @@ internal sealed class PairedWatch : IDisposable
 
     public Task RequestProgress() => Send(new WatchRequest { ProgressRequest = new WatchProgressRequest() });
 
-    /// <summary>The client has said all that it wants.</summary>
+    /// <summary>Completes both request streams.</summary>
     public Task Complete() => Task.WhenAll(_etcd.RequestStream.CompleteAsync(), _subject.RequestStream.CompleteAsync());
 
-    /// <summary>The next response of both, equal but for ids and term.</summary>
+    /// <summary>The next response of both servers, which must be equal except for IDs and term.</summary>
     public async Task<WatchResponse> Same()
     {
         var etcd = Next(_etcd);
@@ -56,7 +56,9 @@ internal sealed class PairedWatch : IDisposable
             : throw new XunitException($"{string.Join('\n', _told.TakeLast(30))}\netcd:    {expected}\nsubject: {actual}");
     }
 
-    /// <summary>The next events of both, as many as are wanted, however they are packed into responses. Header revisions are not compared.</summary>
+    /// <summary>
+    /// The given number of next events from both servers, however they are grouped into responses. Header revisions are not compared.
+    /// </summary>
     public async Task<List<Event>> SameEvents(int count)
     {
         var etcd = Events(_etcd, count);
@@ -74,7 +76,7 @@ internal sealed class PairedWatch : IDisposable
     }
 
     /// <summary>
-    /// The next responses of both, equal for each watcher: among those of one revision the order of watchers is free.
+    /// The next responses of both servers, which must be equal for each watcher. Within one revision, the order of watchers is unspecified.
     /// </summary>
     public async Task<List<WatchResponse>> SameByWatcher(int count)
     {
@@ -93,7 +95,7 @@ internal sealed class PairedWatch : IDisposable
             [.. responses.OrderBy(response => response.WatchId).Select(response => $"{response.WatchId} {response.Header.Revision}: {response.Events}")];
     }
 
-    /// <summary>The responses until one is no fragment, of the subject alone and of etcd alone: each list of the same sizes.</summary>
+    /// <summary>Each server's responses up to the first that is not a fragment. Both lists must have the same sizes.</summary>
     public async Task<(List<WatchResponse> Etcd, List<WatchResponse> Subject)> Fragments() => (await Fragments(_etcd), await Fragments(_subject));
 
     public void Dispose()

@@ -1,4 +1,4 @@
 using Xunit.v3;
 
-// Each running class uses a pair of servers; a small machine has room for two pairs.
+// Each running class uses a pair of servers; a small machine has capacity for two pairs.
 [assembly: Parallelization(MaxThreads = 2)]

@@ -7,8 +7,8 @@ using static Granary.Protos.RangeRequest.Types;
 namespace Granary.Conformance.Tests;
 
 /// <summary>
-/// Random requests with every option over few keys, so that they meet. Nothing of Granary decides what is generated: bad requests
-/// too are asked of both. Revisions are small numbers counted from where a sequence starts, see <see cref="From"/>.
+/// Generates random requests with every option over few keys, so that they collide. Generation is independent of Granary's code, so both
+/// servers also get invalid requests. Revisions are small offsets from the start of a sequence; see <see cref="From"/>.
 /// </summary>
 internal static class RandomOperations
 {
@@ -64,7 +64,7 @@ internal static class RandomOperations
         (key, value, lease, prevKv, ignored, careless) => new PutRequest
         {
             Key = key,
-            // Mostly as it has to be, now and then with the value that must not be given.
+            // Usually valid, but occasionally with a value that must be omitted.
             Value = (ignored & 1) != 0 && careless > 0 ? ByteString.Empty : value,
             Lease = (ignored & 2) != 0 && careless > 0 ? 0 : lease,
             PrevKv = prevKv,

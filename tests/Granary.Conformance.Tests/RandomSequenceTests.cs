@@ -6,7 +6,7 @@ using static Granary.Conformance.Tests.Requests;
 
 namespace Granary.Conformance.Tests;
 
-/// <summary>Random sequences of every request with every option, the same to both, and in the end the whole history of both.</summary>
+/// <summary>Sends the same random sequences of every request and option to both servers, then compares their whole histories.</summary>
 public sealed class RandomSequenceTests(DefaultPair pair) : IClassFixture<DefaultPair>
 {
     private const int RequestsPerSequence = 50;
@@ -20,7 +20,7 @@ public sealed class RandomSequenceTests(DefaultPair pair) : IClassFixture<Defaul
     {
         CallNotes.LeaveOut();
 
-        // Sequences that never succeed at anything would agree too: what the servers did is counted.
+        // Sequences in which nothing succeeds would agree too, so the outcomes are counted.
         var told = new Dictionary<string, int>();
         await RandomOperations.Any.Array[RequestsPerSequence].SampleAsync(
             requests => Sequence(requests, told),
@@ -39,7 +39,8 @@ public sealed class RandomSequenceTests(DefaultPair pair) : IClassFixture<Defaul
         var said = new List<string>();
         var first = await pair.Level(Cancellation);
         var current = first;
-        // Revisions in which a key was deleted and put again: 3.5.30 dies of a compaction at exactly such a one (see CompactTests).
+        // Revisions in which a key was deleted and put again. A compaction at exactly such a revision crashes etcd 3.5.30 (see
+        // CompactTests).
         var deadly = new HashSet<long>();
         foreach (var request in requests.Select(request => RandomOperations.From(first, request)))
         {
@@ -87,7 +88,7 @@ public sealed class RandomSequenceTests(DefaultPair pair) : IClassFixture<Defaul
         return operations.Any(op => op.RequestDeleteRange is not null) && operations.Any(op => op.RequestPut is not null);
     }
 
-    // The other txn that 3.5.30 dies of (see TxnExecutionTests): only an open-ended delete can meet a put of the same key.
+    // The other txn that crashes etcd 3.5.30 (see TxnExecutionTests). Only an open-ended delete can overlap a put of the same key.
     private static bool MayDeleteWhatAPutKeeps(IMessage request)
     {
         if (request is not TxnRequest txn)

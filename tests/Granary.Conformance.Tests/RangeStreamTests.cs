@@ -4,7 +4,7 @@ using static Granary.Protos.RangeRequest.Types;
 
 namespace Granary.Conformance.Tests;
 
-/// <summary>RangeStream is new in etcd 3.7: what it streams is held against Granary's own Range.</summary>
+/// <summary>RangeStream is new in etcd 3.7, so its output is compared with Granary's own Range.</summary>
 public sealed class RangeStreamTests(DefaultPair pair) : ConformanceTest(pair), IClassFixture<DefaultPair>
 {
     private KV.KVClient Kv => new(Pair.Subject.Calls);
@@ -129,7 +129,7 @@ public sealed class RangeStreamTests(DefaultPair pair) : ConformanceTest(pair), 
             return;
         }
 
-        // More than fits into the windows between server and client: the server reads on only while the client does.
+        // More than the flow-control windows hold, so the server continues reading only while the client does.
         var value = new string('v', 100_000);
         for (var i = 0; i < 300; i++)
         {
@@ -155,7 +155,7 @@ public sealed class RangeStreamTests(DefaultPair pair) : ConformanceTest(pair), 
     [Fact]
     public async Task Etcd_before_it_had_this_says_so_at_once()
     {
-        // Not about Granary: what clients fall back on, and that the pair's etcd is none to compare streams with.
+        // Not a test of Granary: it shows the error on which clients fall back, and that this etcd cannot be used to compare streams.
         var error = await Assert.ThrowsAsync<RpcException>(async () =>
         {
             using var call = new KV.KVClient(Pair.Etcd.Calls).RangeStream(Range("a"), cancellationToken: Cancellation);

@@ -6,7 +6,7 @@ using Google.Protobuf.Reflection;
 
 namespace Granary.Conformance.Tests;
 
-/// <summary>Messages as a reader of a failed test wants them: keys as text, long values cut, defaults left out.</summary>
+/// <summary>Formats messages for test failures: keys as text, long values truncated, defaults omitted.</summary>
 internal static class Rendering
 {
     private const int ShownBytes = 60;

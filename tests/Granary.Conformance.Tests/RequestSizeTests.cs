@@ -12,8 +12,8 @@ public sealed class RequestSizeTests(SmallRequestPair pair) : ConformanceTest(pa
     private const int MaxRequestBytes = 10_000;
     private const int MaxFrameBytes = MaxRequestBytes + (512 * 1024);
 
-    // etcd measures its own record of the request: 14 bytes of header and the request's field and length. One byte more or less
-    // depends on the id it gives the request, hence the gap between what is taken and what is refused.
+    // etcd measures its own record of the request: 14 bytes of header, plus the request's tag and length. The request ID that it assigns
+    // can change that by a byte, hence the gap between the accepted and the rejected sizes.
     [Theory]
     [InlineData(9979, true)]
     [InlineData(9984, false)]
@@ -82,7 +82,7 @@ public sealed class RequestSizeTests(SmallRequestPair pair) : ConformanceTest(pa
         var (etcd, subject) = await Pair.Ask(Framed(bytes), Cancellation);
         Assert.Equal($"grpc: received message larger than max ({bytes} vs. {MaxFrameBytes})", etcd.Text);
 
-        // The code alone: the gRPC library of Granary has words of its own, and clients look at the code.
+        // Compares only the code, as clients do. Granary's gRPC library has its own message.
         Assert.Equal(StatusCode.ResourceExhausted, subject.Code);
         await Same(Put("still", "served"));
     }
@@ -111,7 +111,7 @@ public sealed class RequestSizeTests(SmallRequestPair pair) : ConformanceTest(pa
         await Check(false, Txn(then: [new RangeRequest { Key = large }, Txn()]));
     }
 
-    // A key so long that the whole message, its tag and its length with it, has just these bytes.
+    // A key of such a length that the whole message, including its tag and length, has exactly this size.
     private static RangeRequest Framed(int bytes)
     {
         var request = new RangeRequest { Key = Filled(bytes - 4) };

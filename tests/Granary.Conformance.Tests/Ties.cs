@@ -4,8 +4,8 @@ using static Granary.Protos.RangeRequest.Types;
 namespace Granary.Conformance.Tests;
 
 /// <summary>
-/// etcd leaves open in which order keys with equal sort values come, and which of them a limit cuts off. Answers are brought into a
-/// form in which only the rest is compared: ties in key order, and of the ties at a cut only how many there are.
+/// etcd does not specify the order of keys with equal sort values, nor which of them a limit cuts off. Responses are normalized so that
+/// only the rest is compared: ties are put in key order, and ties at the limit are only counted.
 /// </summary>
 internal static class Ties
 {

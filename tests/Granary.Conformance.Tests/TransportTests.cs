@@ -8,7 +8,7 @@ using static Granary.Conformance.Tests.Requests;
 
 namespace Granary.Conformance.Tests;
 
-/// <summary>What a call meets before any service looks at it: sizes, unknown names, broken messages, compression.</summary>
+/// <summary>The checks on a call before it reaches a service: sizes, unknown names, malformed messages, compression.</summary>
 public sealed class TransportTests(DefaultPair pair) : ConformanceTest(pair), IClassFixture<DefaultPair>
 {
     [Theory]

@@ -124,7 +124,7 @@ public sealed class TxnExecutionTests(DefaultPair pair) : ConformanceTest(pair),
         await SameError(Expected.Compacted, Txn(then: [Txn(then: [Range("a", revision: Start - 1)]), Range("a", revision: Start + 9)]));
         await SameError(Expected.KeyNotFound, Txn(then: [Delete("a"), Txn(then: [Put("c"), Put("missing", "v", ignoreLease: true)])]));
 
-        // The other way round than in a plain put, which looks for the lease first.
+        // The reverse of a plain put, which checks the lease first.
         await SameError(Expected.KeyNotFound, Txn(then: [Put("b", "", lease: 42, ignoreValue: true)]));
         await SameError(Expected.LeaseNotFound, Put("b", "", lease: 42, ignoreValue: true));
         var all = await Same(Everything());
@@ -168,8 +168,8 @@ public sealed class TxnExecutionTests(DefaultPair pair) : ConformanceTest(pair),
     [Fact]
     public async Task Keeping_the_value_of_a_key_that_the_txn_has_just_deleted_is_refused_without_effect()
     {
-        // Not asked of etcd: it checks the put against the state before the txn, lets it through, and its process dies when the
-        // put finds nothing ("unexpected error during txn with writes"), on every start again.
+        // Not sent to etcd. It validates the put against the state before the txn, accepts it, and crashes when the put finds no key
+        // ("unexpected error during txn with writes"), again on every restart.
         await Same(Put("a", "1"));
         await Same(Put("b", "1"));
         foreach (var keeping in new[] { Put("a", "", ignoreValue: true), Put("a", "2", ignoreLease: true), Put("b", "", ignoreValue: true, ignoreLease: true) })
@@ -247,7 +247,7 @@ public sealed class TxnExecutionTests(DefaultPair pair) : ConformanceTest(pair),
     [Fact]
     public async Task A_txn_reading_a_compacted_revision_fails_whatever_is_physically_gone()
     {
-        // etcd 18667: members differed, one had removed the revision already. Ours checks the logical compacted revision.
+        // In etcd 18667, members diverged because one had already removed the revision. Granary checks the logical compacted revision.
         await Same(Put("a", "1"));
         await Same(Put("a", "2"));
         await Same(Put("a", "3"));

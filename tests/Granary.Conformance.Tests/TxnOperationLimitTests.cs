@@ -6,7 +6,7 @@ namespace Granary.Conformance.Tests;
 
 public sealed class SmallTxnPair() : Pair("--max-txn-ops", "16");
 
-/// <summary>The limit of operations as a budget: what a level uses at most, the nested txns of it no longer have.</summary>
+/// <summary>The operation limit is a budget: each level's largest list reduces the limit for its nested txns.</summary>
 public sealed class TxnOperationLimitTests(SmallTxnPair pair) : ConformanceTest(pair), IClassFixture<SmallTxnPair>
 {
     [Theory]

@@ -4,13 +4,13 @@ using static Granary.Protos.Compare.Types;
 
 namespace Granary.Conformance.Tests;
 
-/// <summary>What makes a txn refused before anything of it runs, in the branch not taken too.</summary>
+/// <summary>Errors that reject a txn before any of it runs, including those in the branch not taken.</summary>
 public sealed class TxnValidationTests(DefaultPair pair) : ConformanceTest(pair), IClassFixture<DefaultPair>
 {
     private static readonly Compare Holds = Version("missing", CompareResult.Equal, 0);
     private static readonly Compare Fails = Version("missing", CompareResult.Greater, 0);
 
-    // Operation lists by the rule that each shows; true: the duplicate-key rule refuses them.
+    // Operation lists, named by the rule that each demonstrates, and whether the duplicate-key rule rejects them.
     private static readonly Dictionary<string, (bool Refused, IMessage[] Operations)> DuplicateKeyRows = new()
     {
         ["put a, put a"] = (true, [Put("a"), Put("a")]),

@@ -2,7 +2,7 @@ using static Granary.Conformance.Tests.Requests;
 
 namespace Granary.Conformance.Tests;
 
-/// <summary>Progress that comes by itself, at servers that tell it every 200 ms.</summary>
+/// <summary>Periodic progress notifications, on servers that send them every 200 ms.</summary>
 public sealed class WatchProgressTests(WatchProgressTests.ImpatientPair pair) : ConformanceTest(pair), IClassFixture<WatchProgressTests.ImpatientPair>
 {
     [Fact]

@@ -5,7 +5,10 @@ using FilterType = Granary.Protos.WatchCreateRequest.Types.FilterType;
 
 namespace Granary.Conformance.Tests;
 
-/// <summary>Watch streams told the same at both servers, response for response. That nothing comes is shown by what comes next.</summary>
+/// <summary>
+/// Watch streams get the same requests on both servers, and are compared response by response. The next response proves that nothing came
+/// before it.
+/// </summary>
 public sealed class WatchScriptTests(DefaultPair pair) : ConformanceTest(pair), IClassFixture<DefaultPair>
 {
     [Fact]
@@ -41,7 +44,7 @@ public sealed class WatchScriptTests(DefaultPair pair) : ConformanceTest(pair), 
         await watch.Created(On("a", id: 100));
         await watch.Created(On("a", id: -7));
 
-        // No reply to any of these; the next one shows it.
+        // None of these gets a response, as the next response shows.
         await watch.Cancel(0);
         await watch.Cancel(12345);
         await watch.Send(new WatchRequest());
@@ -87,7 +90,7 @@ public sealed class WatchScriptTests(DefaultPair pair) : ConformanceTest(pair), 
             await watch.Same();
         }
 
-        // At the compacted revision itself the tombstone stays, without its previous pair.
+        // At the compacted revision itself the tombstone stays, without its previous key-value.
         await Same(Compact(Start + 4, physical: true));
         await watch.Created(On("a", "z", revision: Start + 4, previous: true));
         var events = await watch.SameEvents(4);
@@ -156,7 +159,7 @@ public sealed class WatchScriptTests(DefaultPair pair) : ConformanceTest(pair), 
         await watch.RequestProgress();
         Assert.Equal((-1, Start + 2), await Progress(watch));
 
-        // One that is in the future silences it until the store gets there.
+        // A watcher with a future start revision suppresses progress until the store reaches that revision.
         await watch.Created(On("b", revision: Start + 4));
         await watch.RequestProgress();
         await watch.Created(On("c"));
@@ -195,7 +198,7 @@ public sealed class WatchScriptTests(DefaultPair pair) : ConformanceTest(pair), 
         await whole.SameEvents(6);
         await pieces.SameEvents(6);
 
-        // One revision is never cut but into fragments.
+        // A revision is split only into fragments.
         await Write(Delete("a", "z"));
         await Write(Txn(then: [Put("a", value), Put("b", value)]));
         await whole.SameEvents(4);
@@ -265,13 +268,13 @@ public sealed class WatchScriptTests(DefaultPair pair) : ConformanceTest(pair), 
                             var from = random.Next(3) == 0 ? 0 : random.NextInt64(compacted, now + 3);
                             if (from <= now && !history.Exists(change => change.Revision >= from && IsIn(change.Key, key, end)))
                             {
-                                // Nothing would show that etcd has replayed it, and is not overtaken by a compaction.
+                                // There would be no way to tell that etcd has finished the replay before a compaction overtakes it.
                                 from = 0;
                             }
 
                             await watch.Created(On(key, end, revision: from, previous: random.Next(2) == 0));
 
-                            // What is past is read at once: a compaction to come might be faster than etcd's replay.
+                            // Past events are read immediately, because a later compaction might overtake etcd's replay.
                             var next = from == 0 ? now + 1 : from;
                             await watch.SameEvents(history.Count(change => change.Revision >= next && IsIn(change.Key, key, end)));
                             watches.Add((watch, Math.Max(next, now + 1), key, end));

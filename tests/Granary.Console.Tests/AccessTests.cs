@@ -1,6 +1,6 @@
 namespace Granary.Console.Tests;
 
-/// <summary>A server with users: who signs in sees what they may.</summary>
+/// <summary>On a server with users, a signed-in user sees only what is permitted.</summary>
 public sealed class AccessTests(Browser browser) : ConsoleTest(browser)
 {
     [Fact]
@@ -77,7 +77,7 @@ public sealed class AccessTests(Browser browser) : ConsoleTest(browser)
     {
         var page = await SignedInBeforeARestart();
 
-        // The refusal of the old token is held back until there is a new one.
+        // The rejection of the old token is delayed until there is a new one.
         var isHeld = 0;
         var held = new TaskCompletionSource();
         var signedIn = new TaskCompletionSource();
@@ -105,10 +105,10 @@ public sealed class AccessTests(Browser browser) : ConsoleTest(browser)
         await Assertions.Expect(page.GetByRole(AriaRole.Banner).GetByText("Signed in as root", new LocatorGetByTextOptions { Exact = true })).ToBeVisibleAsync();
     }
 
-    // Not by the mouse. A page that has missed the server asks again by itself, and its dialog may cover the button already.
+    // Dispatches the event without the mouse. A page that lost the server retries by itself, and its dialog may already cover the button.
     private static Task Refresh(IPage page) => Button(page, "Refresh").DispatchEventAsync("click");
 
-    /// <summary>A page of root, whose token the server does not know any more.</summary>
+    /// <summary>A page signed in as root, whose token the server no longer knows.</summary>
     private async Task<IPage> SignedInBeforeARestart()
     {
         await Users();
@@ -120,7 +120,7 @@ public sealed class AccessTests(Browser browser) : ConsoleTest(browser)
         return page;
     }
 
-    // etcd's answers to who has not signed in are refusals, and so is a wrong password.
+    // Anonymous requests and wrong passwords are expected to be rejected.
     private protected override bool Expects(string complaint) =>
         complaint.Contains("the server responded with a status of 40", StringComparison.Ordinal)
         || IsOfLostServer(complaint);

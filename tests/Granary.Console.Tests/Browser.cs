@@ -5,7 +5,7 @@ using Xunit.v3;
 
 namespace Granary.Console.Tests;
 
-/// <summary>The one browser of all tests, Debian's.</summary>
+/// <summary>Debian's browser, shared by all tests.</summary>
 public sealed class Browser : IAsyncLifetime
 {
     private IPlaywright? _playwright;
@@ -19,12 +19,12 @@ public sealed class Browser : IAsyncLifetime
         _browser = await _playwright.Chromium.LaunchAsync(new BrowserTypeLaunchOptions
         {
             ExecutablePath = path,
-            // Its sandbox does not let root in; what it shows here is only ours.
+            // The browser's sandbox does not run as root, and it loads only our own pages here.
             Args = Environment.UserName == "root" ? ["--no-sandbox"] : [],
         });
     }
 
-    /// <summary>A window of its own, as of another person.</summary>
+    /// <summary>Opens an isolated browser context, as for another user.</summary>
     public Task<IBrowserContext> Window(BrowserNewContextOptions? options = null) => _browser!.NewContextAsync(options);
 
     public async ValueTask DisposeAsync()

@@ -1,6 +1,6 @@
 namespace Granary.Console.Tests;
 
-/// <summary>A browser that shows a client certificate.</summary>
+/// <summary>A browser that presents a client certificate.</summary>
 [Trait(Tier.Name, Tier.Full)]
 public sealed class CertificateTests(Browser browser) : IDisposable
 {

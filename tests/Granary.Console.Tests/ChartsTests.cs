@@ -4,7 +4,7 @@ using System.Text.RegularExpressions;
 
 namespace Granary.Console.Tests;
 
-/// <summary>The last hour of a server, as it is given out and as it is drawn.</summary>
+/// <summary>A server's metrics for the last hour, as served and as charted.</summary>
 [Trait(Tier.Name, Tier.Full)]
 public sealed class ChartsTests(Browser browser) : ConsoleTest(browser)
 {
@@ -23,7 +23,7 @@ public sealed class ChartsTests(Browser browser) : ConsoleTest(browser)
             await Client.GetAsync("k", cancellationToken: Stop);
         }
 
-        // The page has it by itself, with the next sample.
+        // The page updates by itself with the next sample.
         foreach (var series in (string[])["reads", "writes", "read99", "write99", "commit99", "flush99"])
         {
             await Assertions.Expect(page.GetByTestId($"most-{series}")).ToHaveTextAsync(new Regex("[1-9]"));
@@ -41,7 +41,7 @@ public sealed class ChartsTests(Browser browser) : ConsoleTest(browser)
         var last = await History($"?after={times[^2]}");
         Assert.Equal(times[^1], last.GetProperty("times")[0].GetInt64());
 
-        // By the keyboard a moment is chosen, whose values are told then.
+        // The keyboard selects a point in time, whose values are then shown.
         await page.GetByRole(AriaRole.Slider).FocusAsync();
         await page.Keyboard.PressAsync("Home");
         await Assertions.Expect(page.GetByTestId("moment")).ToHaveTextAsync(new Regex(":"));
@@ -119,7 +119,7 @@ public sealed class ChartsTests(Browser browser) : ConsoleTest(browser)
         return JsonSerializer.Deserialize<JsonElement>(await answer.Content.ReadAsStringAsync(Stop)).GetProperty("token").GetString()!;
     }
 
-    /// <summary>The status of an answer, and the message of one that is JSON and refuses.</summary>
+    /// <summary>The status of a response, and its message if it is a JSON error.</summary>
     private async Task<(HttpStatusCode Status, string? Message)> Refusal(HttpMethod method, string? token)
     {
         using var request = new HttpRequestMessage(method, $"{Server.Address}/console/history");

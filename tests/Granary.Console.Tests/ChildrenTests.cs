@@ -4,7 +4,7 @@ using System.Text.Json;
 
 namespace Granary.Console.Tests;
 
-/// <summary>What the console's tree asks for: what is right below a prefix.</summary>
+/// <summary>The endpoint behind the console's tree, which lists a prefix's direct children.</summary>
 [Trait(Tier.Name, Tier.Full)]
 public sealed class ChildrenTests
 {

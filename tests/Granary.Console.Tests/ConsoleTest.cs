@@ -3,7 +3,9 @@ using System.Text;
 
 namespace Granary.Console.Tests;
 
-/// <summary>One server and pages of its console. At the end no page may have complained: no error, and nothing that the policy has kept out.</summary>
+/// <summary>
+/// One server and pages of its console. At the end, no page may have logged an error or a content security policy violation.
+/// </summary>
 public abstract class ConsoleTest(Browser browser) : IAsyncLifetime
 {
     private readonly ConcurrentQueue<string> _complaints = new();
@@ -13,21 +15,21 @@ public abstract class ConsoleTest(Browser browser) : IAsyncLifetime
 
     private protected static CancellationToken Stop => TestContext.Current.CancellationToken;
 
-    /// <summary>For whatever comes by itself.</summary>
+    /// <summary>The timeout for conditions that eventually hold.</summary>
     private protected static TimeSpan Generous { get; } = TimeSpan.FromSeconds(60);
 
     private protected Server Server => _server!;
 
     private protected GranaryClient Client => _client!;
 
-    // What the browser itself says while a server is away, or as it goes.
+    // Whether a message is one that the browser logs when a server is down or going down.
     private protected static bool IsOfLostServer(string complaint) =>
         complaint.Contains("net::ERR_CONNECTION_", StringComparison.Ordinal)
         || complaint.Contains("net::ERR_SOCKET_NOT_CONNECTED", StringComparison.Ordinal)
         || complaint.Contains("net::ERR_EMPTY_RESPONSE", StringComparison.Ordinal)
         || complaint.Contains("net::ERR_INCOMPLETE_CHUNKED_ENCODING", StringComparison.Ordinal);
 
-    /// <summary>What is no complaint in this test.</summary>
+    /// <summary>Whether this test expects a browser message.</summary>
     private protected virtual bool Expects(string complaint) => false;
 
     private protected virtual string[] Flags => ["--engine", "memory"];
@@ -38,9 +40,9 @@ public abstract class ConsoleTest(Browser browser) : IAsyncLifetime
         _client = new GranaryClient(_server.Address);
     }
 
-    /// <summary>A page in a window of its own.</summary>
-    /// <param name="view">What stands behind /console/: the part behind #.</param>
-    /// <param name="options">What the window is like.</param>
+    /// <summary>Opens a page in its own browser context.</summary>
+    /// <param name="view">The URL fragment after /console/.</param>
+    /// <param name="options">The browser context's options.</param>
     private protected async Task<IPage> Open(string view, BrowserNewContextOptions? options = null)
     {
         var page = await Blank(options);
@@ -50,14 +52,14 @@ public abstract class ConsoleTest(Browser browser) : IAsyncLifetime
 
     private protected string AddressOf(string view) => $"{Server.Address}/console/{view}";
 
-    /// <summary>An empty page in a window of its own, which has nothing of the console in its cache.</summary>
+    /// <summary>Opens an empty page in its own browser context, with an empty cache.</summary>
     private protected async Task<IPage> Blank(BrowserNewContextOptions? options = null)
     {
         var window = await browser.Window(options);
         _windows.Add(window);
         window.SetDefaultTimeout((float)Generous.TotalMilliseconds);
 
-        // Also those that a page opens.
+        // Also listens to pages that a page opens.
         window.Page += (_, page) => Listen(page);
         return await window.NewPageAsync();
     }
@@ -80,7 +82,9 @@ public abstract class ConsoleTest(Browser browser) : IAsyncLifetime
             await Client.Txn().Then([.. chunk.Select(static pair => Op.Put(pair.Key, pair.Value))]).CommitAsync(stop));
     }
 
-    /// <summary>Has the users root, with the password roots, and ann, with anns, who may read app/ and single; from now on everybody has to sign in.</summary>
+    /// <summary>
+    /// Creates the users root (password roots) and ann (password anns, may read app/ and single), and enables authentication.
+    /// </summary>
     private protected async Task Users()
     {
         foreach (var command in (string[])

@@ -3,7 +3,7 @@ using System.Net.Http.Json;
 
 namespace Granary.Console.Tests;
 
-/// <summary>Orleans' dashboard on a server with users: it is for who has the role root, for as long as they are signed in.</summary>
+/// <summary>On a server with users, the Orleans dashboard requires the root role and a current sign-in.</summary>
 [Trait(Tier.Name, Tier.Full)]
 public sealed class GrainDashboardAccessTests(Browser browser) : ConsoleTest(browser)
 {
@@ -27,7 +27,7 @@ public sealed class GrainDashboardAccessTests(Browser browser) : ConsoleTest(bro
         Assert.Equal(("/console/grains", true, SameSiteAttribute.Strict, false), (cookie.Path, cookie.HttpOnly, cookie.SameSite, cookie.Secure));
         Assert.Equal(HttpStatusCode.OK, await Ask(cookie.Name, cookie.Value));
 
-        // It is no token.
+        // The cookie is not valid as a token.
         using var read = new HttpRequestMessage(HttpMethod.Post, $"{Server.Address}/v3/kv/range") { Content = JsonContent.Create(new { key = Base64("a") }) };
         read.Headers.TryAddWithoutValidation("Authorization", cookie.Value);
         using var refused = await Http.SendAsync(read, Stop);
@@ -69,7 +69,7 @@ public sealed class GrainDashboardAccessTests(Browser browser) : ConsoleTest(bro
         await GrainDashboard(page).WaitForAsync();
         var left = Assert.Single(await page.Context.CookiesAsync());
 
-        // The page forgets its token with that.
+        // This makes the page forget its token.
         await page.GotoAsync($"{Server.Address}/console/#/keys");
         await page.ReloadAsync();
         await SignIn(page, "ann", "anns");
@@ -91,7 +91,7 @@ public sealed class GrainDashboardAccessTests(Browser browser) : ConsoleTest(bro
         Assert.Equal(HttpStatusCode.Forbidden, await Ask(cookie.Name, cookie.Value));
     }
 
-    // What the server says to the page's request for a cookie.
+    // The server's response to the page's request for a cookie.
     private static Task<string> Begin(IPage page, string? token) => page.EvaluateAsync<string>(
         "async (token) => (await fetch('grains/session', { method: 'POST', headers: token ? { Authorization: token } : {} })).text()", token);
 
@@ -103,8 +103,7 @@ public sealed class GrainDashboardAccessTests(Browser browser) : ConsoleTest(bro
         return answer.StatusCode;
     }
 
-    // The browser says of each refusal that there was one.
-    // The second is Orleans' page, which asks again and again, also once its session has ended.
+    // The browser logs each rejected request. The second message is from Orleans' page, which keeps polling after its session has ended.
     private protected override bool Expects(string complaint) =>
         complaint.Contains("the server responded with a status of 40", StringComparison.Ordinal)
         || complaint.Contains("Error connecting to Orleans Silo. Status code: 40", StringComparison.Ordinal);

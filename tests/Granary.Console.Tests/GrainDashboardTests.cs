@@ -2,11 +2,11 @@ using System.Collections.Concurrent;
 
 namespace Granary.Console.Tests;
 
-/// <summary>Orleans' dashboard beside the console, where nobody has to sign in.</summary>
+/// <summary>The Orleans dashboard on a server without authentication.</summary>
 [Trait(Tier.Name, Tier.Full)]
 public sealed class GrainDashboardTests(Browser browser) : ConsoleTest(browser)
 {
-    // What is there when a page has got its figures; the lifecycle is drawn by a library that brings styles of its own.
+    // The text that each page shows once its data has loaded. The lifecycle is drawn by a library that uses inline styles.
     private static readonly (string Link, string Shown)[] Pages =
     [
         ("Grains", "KeyRangeGrain"), ("Grain Details", "Only non generic grains are supported"), ("Silos", "Silo Health"), ("Lifecycle", "BecomeActive (19999) (start)"),

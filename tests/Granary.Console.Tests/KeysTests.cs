@@ -32,7 +32,7 @@ public sealed class KeysTests(Browser browser) : ConsoleTest(browser)
         await Assertions.Expect(page.GetByRole(AriaRole.Searchbox)).ToBeFocusedAsync();
         await page.GetByRole(AriaRole.Tree).FocusAsync();
 
-        // The first opens the folder, the second goes to what is in it, the third opens that.
+        // The first key press opens the folder, the second moves to its child, and the third opens that.
         await page.Keyboard.PressAsync("ArrowRight");
         await Row(page, "b/").WaitForAsync();
         await page.Keyboard.PressAsync("ArrowRight");
@@ -170,7 +170,7 @@ public sealed class KeysTests(Browser browser) : ConsoleTest(browser)
         await Row(page, "More…").ClickAsync();
         await AtTheEnd("399/");
 
-        // Rows are added for as long as folders are looked for.
+        // Rows keep being added while folders are being discovered.
         Task AtTheEnd(string name) => Eventually.Holds(
             $"{name} is shown",
             async () =>

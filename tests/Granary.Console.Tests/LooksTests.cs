@@ -2,7 +2,7 @@ using System.Text.Json;
 
 namespace Granary.Console.Tests;
 
-/// <summary>What everybody meets in every view: screen readers, narrow windows, both color schemes.</summary>
+/// <summary>Properties of every view: screen reader support, narrow windows, both color schemes.</summary>
 [Trait(Tier.Name, Tier.Full)]
 public sealed class LooksTests(Browser browser) : ConsoleTest(browser)
 {

@@ -3,7 +3,7 @@ namespace Granary.Console.Tests;
 /// <summary>What a page of another origin can do to a server that its visitor can reach.</summary>
 public sealed class OtherOriginTests(Browser browser)
 {
-    // A form's way, which asks for no leave; a call whose answer is read; a call over a WebSocket.
+    // A simple request, as from a form, which needs no preflight; a call whose response is read; a call over a WebSocket.
     private const string Write =
         """
         async (server) => {

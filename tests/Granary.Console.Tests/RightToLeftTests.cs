@@ -27,7 +27,7 @@ public sealed class RightToLeftTests(Browser browser) : ConsoleTest(browser)
             await page.SetViewportSizeAsync(width, 800);
             foreach (var (view, shown) in Views)
             {
-                // A change of what stands behind # leaves the page as it is.
+                // Changing only the URL fragment does not reload the page.
                 await page.GotoAsync($"{Server.Address}/console/{view}");
                 await page.GetByText(shown).First.WaitForAsync();
                 Assert.Equal("rtl", await page.EvaluateAsync<string>("() => getComputedStyle(document.querySelector('main')).direction"));
@@ -51,7 +51,7 @@ public sealed class RightToLeftTests(Browser browser) : ConsoleTest(browser)
         await page.Keyboard.PressAsync("ArrowLeft");
         await Row(page, "מפתח/").WaitForAsync();
 
-        // What is inside of a folder stands further to the left, and its count is left of its name.
+        // A folder's children are indented to the left, and its count is to the left of its name.
         var outer = (await Row(page, "app/").Locator(".label").BoundingBoxAsync())!;
         var inner = (await Row(page, "מפתח/").Locator(".label").BoundingBoxAsync())!;
         var count = (await Row(page, "app/").Locator(".count").BoundingBoxAsync())!;
@@ -61,7 +61,7 @@ public sealed class RightToLeftTests(Browser browser) : ConsoleTest(browser)
         await Assertions.Expect(Row(page, "מפתח/")).ToHaveCountAsync(0);
     }
 
-    // Texts with letters of both directions, or of the other one, that are not set apart from what is around them.
+    // Finds texts with mixed or opposite direction that are not isolated from their surroundings.
     private const string NotIsolated =
         """
         () => {
@@ -78,7 +78,7 @@ public sealed class RightToLeftTests(Browser browser) : ConsoleTest(browser)
         }
         """;
 
-    // Numbers with words that do not read from left to right, as English does: "3 keys" as "keys 3".
+    // Finds English phrases with numbers that are displayed in reverse order, such as "3 keys" as "keys 3".
     private const string TurnedAround =
         """
         () => [...document.querySelectorAll('main *')].filter((element) => {

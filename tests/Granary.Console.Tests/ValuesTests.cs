@@ -1,6 +1,6 @@
 namespace Granary.Console.Tests;
 
-/// <summary>Values in their forms, and the commands that do what the page does.</summary>
+/// <summary>The display formats of values, and the commands equivalent to the page's actions.</summary>
 [Trait(Tier.Name, Tier.Full)]
 public sealed class ValuesTests(Browser browser) : ConsoleTest(browser)
 {

@@ -71,7 +71,7 @@ public sealed class ViewsTests(Browser browser) : ConsoleTest(browser)
         TestContext.Current.TestOutputHelper!.WriteLine(string.Create(
             CultureInfo.InvariantCulture, $"after {Many / 20} changes {full / 1e6:F1} MB and {nodes} nodes, after {Many} {end / 1e6:F1} MB and {nodesAtEnd}"));
 
-        // A change that is kept takes some hundred bytes: 190,000 of them tens of MB.
+        // A retained change takes a few hundred bytes, so 190,000 of them would take tens of MB.
         Assert.InRange(end, 1, full + 4_000_000);
         Assert.InRange(nodesAtEnd, 1, nodes * 2);
 
@@ -91,7 +91,7 @@ public sealed class ViewsTests(Browser browser) : ConsoleTest(browser)
         }
     }
 
-    // The processor's time, not the clock's: what else the machine does is not the page's.
+    // CPU time, not wall-clock time, so that other load on the machine does not count.
     private static async Task<TimeSpan> Worked(ICDPSession devTools)
     {
         var answer = await devTools.SendAsync("Performance.getMetrics");
@@ -155,7 +155,7 @@ public sealed class ViewsTests(Browser browser) : ConsoleTest(browser)
         mayGoOn.SetResult();
         await Assertions.Expect(Dialog(page)).ToHaveCountAsync(0);
 
-        // The dialog for files is the browser's own: without it the page saves as any download.
+        // The file picker is a native dialog. Without it, the page saves the file as an ordinary download.
         await page.EvaluateAsync("() => { delete window.showSaveFilePicker; window.showSaveFilePicker = undefined; }");
         var download = await page.RunAndWaitForDownloadAsync(() => Button(page, "Download").ClickAsync());
         var status = await Tool.Granary(Stop, "snapshot", "status", await download.PathAsync());
@@ -196,7 +196,7 @@ public sealed class ViewsTests(Browser browser) : ConsoleTest(browser)
 
     private protected override string[] Flags => [];
 
-    // While the server is away a browser says so too.
+    // The browser also logs errors while the server is down.
     private protected override bool Expects(string complaint) =>
         IsOfLostServer(complaint) || complaint.Contains("WebSocket connection to", StringComparison.Ordinal);
 }

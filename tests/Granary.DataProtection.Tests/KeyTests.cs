@@ -7,7 +7,7 @@ using Microsoft.Extensions.Options;
 
 namespace Granary.DataProtection.Tests;
 
-/// <summary>What one process of an application protects, the others read, and nobody else.</summary>
+/// <summary>Data that one process of an application protects can be read by its other processes, and by no other application.</summary>
 public sealed class KeyTests(BothServers servers)
 {
     private readonly string _prefix = servers.NewPrefix();
@@ -46,7 +46,7 @@ public sealed class KeyTests(BothServers servers)
         await using var second = Process(servers.Of(product), _prefix);
         Assert.Throws<CryptographicException>(() => Protector(second).Unprotect(cookie));
 
-        // Who cleans up takes the key and its revocation away, and nothing that was written since.
+        // Cleanup removes the key and its revocation, but nothing that was written since.
         var repository = Assert.IsAssignableFrom<IDeletableXmlRepository>(first.GetRequiredService<IOptions<KeyManagementOptions>>().Value.XmlRepository);
         Assert.True(repository.DeleteElements(static elements =>
         {

@@ -4,7 +4,7 @@ using Microsoft.Extensions.DependencyInjection;
 
 namespace Granary.DistributedLock.Tests;
 
-/// <summary>What users of DistributedLock rely on, against both servers.</summary>
+/// <summary>The guarantees of DistributedLock, against both servers.</summary>
 public sealed class LockTests(BothServers servers)
 {
     private static readonly TimeSpan Generous = TimeSpan.FromSeconds(60);

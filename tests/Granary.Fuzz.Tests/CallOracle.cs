@@ -4,23 +4,23 @@ using Grpc.Core;
 
 namespace Granary.Fuzz.Tests;
 
-/// <summary>What may come of a call, whatever it asks for.</summary>
+/// <summary>The acceptable outcomes of any call.</summary>
 internal static class CallOracle
 {
-    /// <summary>How long a call that waits for others is waited for.</summary>
+    /// <summary>The timeout for a call that may block on other clients.</summary>
     public static readonly TimeSpan Patience = TimeSpan.FromMilliseconds(50);
 
-    // What gRPC itself says of bytes that are no message, or no frame; etcd has the same code for them.
+    // gRPC's own errors for a malformed message or frame. etcd returns the same code for them.
     private static readonly string[] NoMessage =
     [
         "grpc: error unmarshalling request", "grpc: failed to unmarshal the received message", "Incomplete message.", "Additional data after the message received.",
         "Unexpected compressed flag value in message header.", "Request did not include grpc-encoding value with compressed message.",
     ];
 
-    /// <summary>Whether a call may wait for something that never happens, or, as in etcd, goes on when its client has said all.</summary>
+    /// <summary>Whether a call may block forever or, as in etcd, stays open after its client has finished sending.</summary>
     public static bool Waits(MethodDescriptor method) => method.Name is "Lock" or "Campaign" or "Observe" or "Watch";
 
-    /// <summary>One of the methods, most of the time one that need not be waited for.</summary>
+    /// <summary>Picks a method, usually one that does not block.</summary>
     public static KeyValuePair<string, MethodDescriptor> Choose(IReadOnlyList<KeyValuePair<string, MethodDescriptor>> methods, Mutator mutator)
     {
         var chosen = mutator.Of(methods);

@@ -8,7 +8,9 @@ using Microsoft.Extensions.Logging.Abstractions;
 
 namespace Granary.Fuzz.Tests;
 
-/// <summary>Files of certificates, keys and lists that are not what they should be: used, or refused by the one exception that says so.</summary>
+/// <summary>
+/// Malformed certificate, key and revocation list files are either accepted, or rejected with the one documented exception.
+/// </summary>
 public sealed class CertificateTests : IDisposable
 {
     private readonly string _directory = Directory.CreateTempSubdirectory("granary-fuzz-tls-").FullName;
@@ -52,7 +54,7 @@ public sealed class CertificateTests : IDisposable
                 }
                 catch (SettingsException exception)
                 {
-                    // Which file it is that does not fit the other cannot be told.
+                    // It is impossible to tell which of two mismatched files is wrong.
                     Assert.Contains(_directory, exception.Message, StringComparison.Ordinal);
                 }
                 finally
@@ -80,12 +82,12 @@ public sealed class CertificateTests : IDisposable
                 }
                 catch (FormatException)
                 {
-                    // It is none.
+                    // The file is invalid.
                 }
             });
     }
 
-    /// <summary>Who shows a certificate that the authority has not signed stays out, whatever is in it.</summary>
+    /// <summary>A client whose certificate the CA did not sign is rejected, whatever the certificate contains.</summary>
     [Fact]
     public Task Certificates_of_clients()
     {
@@ -104,7 +106,7 @@ public sealed class CertificateTests : IDisposable
                 }
                 catch (CryptographicException)
                 {
-                    // The handshake ends before anybody is asked.
+                    // The handshake would fail before validation.
                     return;
                 }
 
@@ -117,7 +119,7 @@ public sealed class CertificateTests : IDisposable
                     }
                     catch (CryptographicException)
                     {
-                        // So ends the handshake.
+                        // The handshake would fail with this error.
                         return;
                     }
 
@@ -165,12 +167,12 @@ public sealed class CertificateTests : IDisposable
                 }
                 catch (SettingsException)
                 {
-                    // It cannot be used.
+                    // The certificate is unusable.
                 }
             });
     }
 
-    /// <summary>A key whose curve is written out in numbers, as old commands of OpenSSL do.</summary>
+    /// <summary>A key with explicit curve parameters, as old OpenSSL commands write it.</summary>
     private static string WithExplicitCurve()
     {
         using var key = ECDsa.Create(ECCurve.NamedCurves.nistP256);
@@ -178,7 +180,7 @@ public sealed class CertificateTests : IDisposable
         return written.ExportPkcs8PrivateKeyPem();
     }
 
-    // In the text, or in what the text encodes: there a change is less likely to be found at once.
+    // Mutates the PEM text or the bytes that it encodes, where a change is less likely to be detected immediately.
     private static byte[] MutatePem(Mutator mutator, byte[] pem)
     {
         if (mutator.OneIn(2))

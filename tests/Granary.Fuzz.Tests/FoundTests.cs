@@ -12,7 +12,7 @@ using Microsoft.Extensions.Logging.Abstractions;
 
 namespace Granary.Fuzz.Tests;
 
-/// <summary>What the targets have found, each with its input.</summary>
+/// <summary>Regression tests for what the fuzz targets found, each with its input.</summary>
 public sealed class FoundTests(FuzzedServer server) : IClassFixture<FuzzedServer>, IDisposable
 {
     private readonly string _directory = Directory.CreateTempSubdirectory("granary-found-").FullName;
@@ -41,7 +41,7 @@ public sealed class FoundTests(FuzzedServer server) : IClassFixture<FuzzedServer
         Assert.Throws<SettingsException>(() => CertificateFiles.Read(new TlsOptions { CertificateFile = certificate, KeyFile = key }));
     }
 
-    // Behind a frame that is good: one that begins with no flag, one whose bytes are no message.
+    // After a valid frame: one with an invalid flag byte, and one whose bytes are not a message.
     [Theory]
     [InlineData("/etcdserverpb.Lease/LeaseKeepAlive", "0000000000744F79155A6951F285774074386235B3")]
     [InlineData("/etcdserverpb.Lease/LeaseKeepAlive", "00000000000000000003FFFFFF")]
@@ -57,7 +57,9 @@ public sealed class FoundTests(FuzzedServer server) : IClassFixture<FuzzedServer
         await server.MustBeWell();
     }
 
-    /// <summary>Clients that begin calls and reset them at once kept all others waiting until each of these had been served.</summary>
+    /// <summary>
+    /// Clients that start calls and immediately reset them must not make other clients wait until each such call has been served.
+    /// </summary>
     [Fact]
     public async Task A_call_that_was_left_before_it_began_is_not_begun()
     {

@@ -5,14 +5,14 @@ using Xunit.Sdk;
 namespace Granary.Fuzz.Tests;
 
 /// <summary>
-/// Tries a fixed number of inputs on a target, one after the other. Each input follows from the seed and its number alone:
-/// GRANARY_FUZZ_SEED=SEED runs the same ones again, GRANARY_FUZZ_SEED=SEED:NUMBER only that one.
+/// Runs a fixed number of inputs against a target, sequentially. Each input depends only on the seed and its number: GRANARY_FUZZ_SEED=SEED
+/// repeats the same inputs, and GRANARY_FUZZ_SEED=SEED:NUMBER only that one.
 /// </summary>
 internal static class FuzzRun
 {
     private const string SeedVariable = "GRANARY_FUZZ_SEED";
 
-    // What a message can show of an input; a longer one goes to a file.
+    // The longest input that a message shows. A longer one is written to a file.
     private const int ShownBytes = 300;
 
     private static readonly string? Given = Environment.GetEnvironmentVariable(SeedVariable) is { Length: > 0 } given ? given : null;
@@ -23,13 +23,13 @@ internal static class FuzzRun
 
     private static readonly ulong? Only = Given?.Split(':') is [_, var number] ? ulong.Parse(number, CultureInfo.InvariantCulture) : null;
 
-    /// <summary>How many times more this run tries than the quick tier.</summary>
+    /// <summary>The number of inputs in this run, as a multiple of the quick tier's.</summary>
     public static int Factor => Tier.Count(quick: 1, full: 10, "GRANARY_FUZZ_FACTOR");
 
     /// <param name="target">The name of the target.</param>
     /// <param name="inputs">How many inputs the quick tier tries.</param>
-    /// <param name="make">Makes an input.</param>
-    /// <param name="attempt">Tries it, and throws if the target does not behave.</param>
+    /// <param name="make">Generates an input.</param>
+    /// <param name="attempt">Runs an input, and throws if the target misbehaves.</param>
     public static async Task Try(string target, int inputs, Func<Mutator, FuzzInput> make, Func<FuzzInput, Task> attempt)
     {
         var start = Stopwatch.GetTimestamp();
@@ -61,7 +61,7 @@ internal static class FuzzRun
         return Task.CompletedTask;
     });
 
-    // Numbers next to each other must not give inputs that are alike.
+    // Consecutive numbers must not produce similar inputs.
     private static int SeedOf(ulong number)
     {
         var mixed = (Seed + (number * 0x9e3779b97f4a7c15)) * 0xbf58476d1ce4e5b9;

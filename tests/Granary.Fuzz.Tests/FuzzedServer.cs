@@ -4,10 +4,10 @@ using Grpc.Net.Client;
 
 namespace Granary.Fuzz.Tests;
 
-/// <summary>A server as a process of its own.</summary>
+/// <summary>A server in its own process.</summary>
 public sealed class FuzzedServer : IAsyncLifetime
 {
-    // For what takes milliseconds: only a server that hangs takes so long.
+    // The timeout for operations that take milliseconds. Only a hung server reaches it.
     public static readonly TimeSpan Deadline = TimeSpan.FromSeconds(20);
 
     private static readonly ByteString Key = ByteString.CopyFromUtf8("well");
@@ -25,7 +25,7 @@ public sealed class FuzzedServer : IAsyncLifetime
 
     public async ValueTask Start(params string[] flags) => Server = await Testing.Server.Start(Product.Granary, Stop, ["--engine=memory", "--bcrypt-cost=4", .. flags]);
 
-    /// <summary>Asks it at another address than that of its own choice.</summary>
+    /// <summary>Connects to the server at an address other than its default one.</summary>
     public void Reach(string address) => _reached = Channels.To(address);
 
     public async ValueTask DisposeAsync()
@@ -34,7 +34,7 @@ public sealed class FuzzedServer : IAsyncLifetime
         await Server.DisposeAsync();
     }
 
-    /// <summary>It runs, puts and gets are answered as always, and its log has no fault of ours.</summary>
+    /// <summary>Checks that the server is running, serves puts and gets normally, and has logged no internal error.</summary>
     public async Task MustBeWell()
     {
         Assert.True(Server.IsRunning, $"the server has ended. Its log:\n{Server.Log}");
@@ -50,14 +50,14 @@ public sealed class FuzzedServer : IAsyncLifetime
         var pair = Assert.Single((await kv.RangeAsync(new RangeRequest { Key = Key }, Options())).Kvs);
         Assert.Equal((value, put.Header.Revision), (pair.Value, pair.ModRevision));
 
-        // What nobody caught is logged with its stack.
+        // An unhandled exception is logged with its stack trace.
         var faults = Server.Log.Split('\n').Where(static line => line.Contains("unexpectedly", StringComparison.Ordinal) || line.Contains("   at ", StringComparison.Ordinal)).ToList();
         Assert.True(faults.Count == 0, $"faults are in its log:\n{string.Join('\n', faults)}");
     }
 
     private static CallOptions Options() => new(deadline: DateTime.UtcNow + Deadline, cancellationToken: Stop);
 
-    // Whoever may call anything may have raised one, under the id of any member.
+    // A fuzzed call may have raised an alarm, with any member ID.
     private static async Task Disarm(Maintenance.MaintenanceClient maintenance, AlarmType alarm)
     {
         var list = await maintenance.AlarmAsync(new AlarmRequest { Action = AlarmRequest.Types.AlarmAction.Get, Alarm = alarm }, Options());

@@ -11,7 +11,7 @@ using Grpc.Core;
 
 namespace Granary.Fuzz.Tests;
 
-/// <summary>JSON to the gateway that says anything, or is none; paths, methods and headers that are wrong: each has its answer.</summary>
+/// <summary>The gateway responds to arbitrary or malformed JSON, and to invalid paths, methods and headers.</summary>
 public sealed class GatewayTests(FuzzedServer server) : IClassFixture<FuzzedServer>
 {
     private const int BetweenLooks = 200;
@@ -20,7 +20,7 @@ public sealed class GatewayTests(FuzzedServer server) : IClassFixture<FuzzedServ
         .Where(method => method.GetOptions()?.GetExtension(AnnotationsExtensions.Http) is not null)
         .ToDictionary(method => method.GetOptions().GetExtension(AnnotationsExtensions.Http).Post);
 
-    // What JSON is made of, and what is like it.
+    // JSON tokens, and near misses.
     private static readonly string[] Tokens =
     [
         "{", "}", "[", "]", ":", ",", "\"", "null", "true", "\"a\"", "\"AA==\"", "\"\\ud800\"", "\"\\u0000\"", "-0", "1e400", "1.5", "9223372036854775808", "\"-1\"", "0x1", "NaN",
@@ -100,7 +100,7 @@ public sealed class GatewayTests(FuzzedServer server) : IClassFixture<FuzzedServ
         }
         catch (OperationCanceledException) when (Lasts(method) && !Stop.IsCancellationRequested)
         {
-            // Nothing came to end it.
+            // The call was still open at the timeout.
         }
     }
 
@@ -116,7 +116,7 @@ public sealed class GatewayTests(FuzzedServer server) : IClassFixture<FuzzedServ
         CallOracle.MustBeMapped((StatusCode)error.GetProperty("code").GetInt32(), error.GetProperty("message").GetString()!, Lasts(method));
     }
 
-    /// <summary>A request of HTTP/1.1 that ends where it says, whatever else is in it, has an answer of HTTP.</summary>
+    /// <summary>A correctly framed HTTP/1.1 request gets an HTTP response, whatever it contains.</summary>
     private async Task MustBeAnswered(string path, byte[] request)
     {
         using var deadline = CancellationTokenSource.CreateLinkedTokenSource(Stop);
@@ -177,6 +177,6 @@ public sealed class GatewayTests(FuzzedServer server) : IClassFixture<FuzzedServ
         return [.. Encoding.Latin1.GetBytes(head.Append("\r\n").ToString()), .. body];
     }
 
-    // Nothing that would end the line, or the request line's part.
+    // Excludes characters that would end the line, or a part of the request line.
     private static string Printable(byte[] bytes) => Encoding.Latin1.GetString([.. bytes.Select(static value => value is <= (byte)' ' or 0x7f ? (byte)'_' : value)]);
 }

@@ -7,7 +7,7 @@ using System.Security.Cryptography.X509Certificates;
 
 namespace Granary.Fuzz.Tests;
 
-/// <summary>Handshakes of TLS that are none, or with certificates that nobody has signed: the connection ends, and the server goes on.</summary>
+/// <summary>A malformed TLS handshake or an unsigned certificate closes the connection, and the server keeps running.</summary>
 public sealed class HandshakeTests : IAsyncLifetime
 {
     private const int BetweenLooks = 100;
@@ -67,7 +67,7 @@ public sealed class HandshakeTests : IAsyncLifetime
         await _server.MustBeWell();
     }
 
-    /// <summary>The client's key is its own and fits its certificate: only what the authority has signed lets it in.</summary>
+    /// <summary>The client's key matches its certificate, so only the CA's signature decides whether it is accepted.</summary>
     [Fact]
     public async Task Certificates()
     {
@@ -94,7 +94,7 @@ public sealed class HandshakeTests : IAsyncLifetime
         await _server.MustBeWell();
     }
 
-    // It was logged as an error of the server's own, with its stack, and so is the certificate below.
+    // Neither this nor the certificate below may be logged as an internal error with a stack trace.
     [Fact]
     [Trait(Tier.Name, Tier.Full)]
     public async Task A_first_message_that_is_no_hello_ends_the_connection_and_is_no_fault_of_the_server()
@@ -110,7 +110,7 @@ public sealed class HandshakeTests : IAsyncLifetime
         using var key = ECDsa.Create(ECCurve.NamedCurves.nistP256);
         var request = new CertificateRequest("CN=ann", key, HashAlgorithmName.SHA256);
 
-        // Mappings of policies, which would be a sequence.
+        // The policy mappings extension, which should be a sequence.
         request.CertificateExtensions.Add(new X509Extension("2.5.29.33", [0x80, 0], critical: false));
         using var certificate = request.CreateSelfSigned(DateTimeOffset.UtcNow.AddDays(-1), DateTimeOffset.UtcNow.AddDays(1));
         Assert.False(await GetsIn(certificate));
@@ -154,7 +154,7 @@ public sealed class HandshakeTests : IAsyncLifetime
         }
         catch (Exception exception) when (exception is CryptographicException or ArgumentException)
         {
-            // No client could show it.
+            // No client could present this certificate.
             return null;
         }
     }
@@ -187,7 +187,7 @@ public sealed class HandshakeTests : IAsyncLifetime
         }
     }
 
-    /// <summary>What a client says first.</summary>
+    /// <summary>Returns a client's first handshake message.</summary>
     private static async Task<byte[]> ClientHello()
     {
         using var listener = new TcpListener(IPAddress.Loopback, 0);

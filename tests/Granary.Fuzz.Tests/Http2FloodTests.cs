@@ -5,18 +5,18 @@ using Google.Protobuf;
 namespace Granary.Fuzz.Tests;
 
 /// <summary>
-/// Clients that send one kind of frame as fast as they can: meanwhile others are served, and the server's memory stays bounded and comes back
-/// near what it was.
+/// Clients send one kind of frame as fast as they can. Other clients are still served, and the server's memory stays bounded and returns to
+/// near its earlier level.
 /// </summary>
 public sealed class Http2FloodTests : IAsyncDisposable
 {
     private const int Connections = 4;
     private const int OrdinaryWindow = 1 << 20;
 
-    // Many frames at once: what is attacked is the server, not this machine's calls of the kernel.
+    // Batches frames, so that the load falls on the server and not on this process's system calls.
     private const int FramesAtOnce = 50;
 
-    // What a flood may take while it goes on, and what of it may stay.
+    // The memory growth allowed during a flood, and after it.
     private const long MaxGrowth = 512 << 20;
     private const long MaxLeft = 160 << 20;
 
@@ -25,7 +25,7 @@ public sealed class Http2FloodTests : IAsyncDisposable
     private static readonly TimeSpan Duration = TimeSpan.FromSeconds(Math.Max(1.25, FuzzRun.Factor / 8.0));
     private static readonly TimeSpan Generous = TimeSpan.FromSeconds(60);
 
-    // Each flood has a server of its own, so that what one leaves is not counted as another's.
+    // Each flood has its own server, so that memory left by one does not count against another.
     private readonly FuzzedServer _server = new();
 
     private static CancellationToken Stop => TestContext.Current.CancellationToken;
@@ -98,7 +98,7 @@ public sealed class Http2FloodTests : IAsyncDisposable
         };
     });
 
-    /// <summary>A byte each says again what has 4,000 the first time, as often as a request may; and the calls stay.</summary>
+    /// <summary>Each single byte repeats a 4,000-byte header, as often as a request allows, and the calls stay open.</summary>
     [Fact]
     [Trait(Tier.Name, Tier.Full)]
     public Task Headers_that_are_repeated() => Flood("repeated headers", reads: true, OrdinaryWindow, () =>
@@ -114,7 +114,9 @@ public sealed class Http2FloodTests : IAsyncDisposable
         };
     });
 
-    /// <summary>Whoever takes no answer at all makes the server hold them: of each connection as many as it may have calls.</summary>
+    /// <summary>
+    /// A client that accepts no response data makes the server hold one response for each call that a connection may have.
+    /// </summary>
     [Fact]
     [Trait(Tier.Name, Tier.Full)]
     public Task Answers_that_find_no_window()
@@ -142,10 +144,10 @@ public sealed class Http2FloodTests : IAsyncDisposable
     }
 
     /// <param name="what">The name of the flood.</param>
-    /// <param name="reads">Whether its clients take what the server sends.</param>
-    /// <param name="window">How much the server may send on a stream.</param>
-    /// <param name="connection">What comes next on a connection, over and over.</param>
-    /// <param name="flags">Of the server.</param>
+    /// <param name="reads">Whether the clients read what the server sends.</param>
+    /// <param name="window">The flow-control window for the server's data on each stream.</param>
+    /// <param name="connection">Creates a connection's generator of the bytes to send next.</param>
+    /// <param name="flags">The server's flags.</param>
     private async Task Flood(string what, bool reads, int window, Func<Func<byte[]>> connection, params string[] flags)
     {
         await _server.Start(flags);
@@ -180,7 +182,7 @@ public sealed class Http2FloodTests : IAsyncDisposable
         await _server.MustBeWell();
     }
 
-    // A connection that the server closes is followed by the next one.
+    // Reconnects whenever the server closes the connection.
     private async Task<long> Attack(bool reads, int window, Func<Func<byte[]>> connection, CancellationToken ending)
     {
         var sent = 0L;
@@ -196,7 +198,7 @@ public sealed class Http2FloodTests : IAsyncDisposable
             }
             catch (Exception exception) when (exception is IOException or InvalidOperationException or OperationCanceledException or System.Net.Sockets.SocketException)
             {
-                // It was closed at once, or the time is over.
+                // The connection was closed immediately, or the time is up.
             }
         }
 
@@ -205,7 +207,7 @@ public sealed class Http2FloodTests : IAsyncDisposable
 
     private static byte[] Many(Func<byte[]> frame) => [.. Enumerable.Range(0, FramesAtOnce).SelectMany(_ => frame())];
 
-    /// <summary>The streams of a connection that a client may open, one after the other.</summary>
+    /// <summary>The sequence of stream IDs that a client may open on a connection.</summary>
     private sealed class Streams
     {
         private int _next = 1;

@@ -3,7 +3,7 @@ using System.Net;
 
 namespace Granary.Fuzz.Tests;
 
-/// <summary>Frames of HTTP/2 in any order, with anything in them: the connection goes on or ends, and others are served.</summary>
+/// <summary>HTTP/2 frames in any order and with any content. The connection continues or closes, and other clients are served.</summary>
 public sealed class Http2FrameTests(FuzzedServer server) : IClassFixture<FuzzedServer>
 {
     private const int BetweenLooks = 100;

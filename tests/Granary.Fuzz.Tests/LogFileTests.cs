@@ -5,7 +5,9 @@ using Microsoft.Extensions.Logging.Abstractions;
 
 namespace Granary.Fuzz.Tests;
 
-/// <summary>Segments of the log that were changed, cut, swapped: the log has what was written, up to a torn end, or refuses.</summary>
+/// <summary>
+/// With mutated, truncated or swapped segments, the log either returns what was written, up to a torn tail, or refuses to open.
+/// </summary>
 public sealed class LogFileTests : IDisposable
 {
     private const int SegmentBytes = 8192;
@@ -17,7 +19,7 @@ public sealed class LogFileTests : IDisposable
     private readonly List<byte[]> _records = [];
     private readonly Dictionary<string, byte[]> _image = [];
 
-    // Where each flush's group begins in the last segment, and the record behind it.
+    // The offset of each flushed group in the last segment, and the number of records before it.
     private readonly List<(int Start, int RecordsBefore)> _lastGroups = [];
     private string _last = "";
 
@@ -77,7 +79,7 @@ public sealed class LogFileTests : IDisposable
         MustHaveLostNoMoreThanTheEnd(input, replayed.Count, endedOrderly);
     }
 
-    /// <summary>What was flushed is lost only where nothing in the file tells of it any more.</summary>
+    /// <summary>Flushed records may be lost only if the file has no remaining evidence of them.</summary>
     private void MustHaveLostNoMoreThanTheEnd(FuzzInput input, int kept, bool endedOrderly)
     {
         if (kept == _records.Count)

@@ -2,10 +2,10 @@ using System.Buffers.Binary;
 
 namespace Granary.Fuzz.Tests;
 
-/// <summary>Makes inputs out of chance: changes those that are good, in the ways in which bytes go wrong.</summary>
+/// <summary>Generates random inputs by corrupting valid ones in typical ways.</summary>
 internal sealed class Mutator(Random random)
 {
-    // Where lengths, counts and indexes go over an edge.
+    // Boundary values for lengths, counts and indexes.
     private static readonly long[] Edges =
     [
         0, 1, -1, 2, 7, 8, 0x7e, 0x7f, 0x80, 0xff, 0x100, 0xfff, 0x1000, 0x7fff, 0x8000, 0xffff, 0x10000, 0xffffff, int.MaxValue, int.MinValue, uint.MaxValue,
@@ -15,12 +15,12 @@ internal sealed class Mutator(Random random)
     /// <summary>From 0 to below a bound.</summary>
     public int Below(int bound) => random.Next(bound);
 
-    /// <summary>True once in so many times.</summary>
+    /// <summary>Returns true with a probability of one in the given number.</summary>
     public bool OneIn(int times) => random.Next(times) == 0;
 
     public T Of<T>(IReadOnlyList<T> choices) => choices[random.Next(choices.Count)];
 
-    /// <summary>A number, mostly one at which something begins or ends.</summary>
+    /// <summary>Returns a number, usually a boundary value.</summary>
     public long Number() => random.Next(3) switch
     {
         0 => Of(Edges),
@@ -35,9 +35,9 @@ internal sealed class Mutator(Random random)
         return bytes;
     }
 
-    /// <summary>Some changes to a copy, mostly few.</summary>
-    /// <param name="seed">What is changed.</param>
-    /// <param name="grow">Whether its length may change.</param>
+    /// <summary>Applies a few mutations to a copy.</summary>
+    /// <param name="seed">The input to mutate.</param>
+    /// <param name="grow">Whether the length may change.</param>
     public byte[] Mutate(byte[] seed, bool grow = true)
     {
         var bytes = (byte[])seed.Clone();
@@ -49,7 +49,7 @@ internal sealed class Mutator(Random random)
         return bytes;
     }
 
-    /// <summary>Two of them, the beginning of one and the end of the other.</summary>
+    /// <summary>Joins the start of one input to the end of another.</summary>
     public byte[] Spliced(byte[] first, byte[] second) =>
         [.. first.AsSpan(0, random.Next(first.Length + 1)), .. second.AsSpan(random.Next(second.Length + 1))];
 

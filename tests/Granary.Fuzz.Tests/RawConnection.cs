@@ -30,7 +30,7 @@ internal sealed class RawConnection : IDisposable
         }
     }
 
-    /// <summary>Sends this, unless the server has closed the connection, and says that nothing more will come.</summary>
+    /// <summary>Sends the bytes, unless the server has closed the connection, and then shuts down the sending side.</summary>
     public async Task SendAll(byte[] bytes, CancellationToken cancellationToken)
     {
         try
@@ -40,15 +40,15 @@ internal sealed class RawConnection : IDisposable
         }
         catch (Exception exception) when (exception is IOException or SocketException)
         {
-            // It was enough for the server.
+            // The server has closed the connection.
         }
     }
 
-    /// <summary>Sends until the server has closed the connection, or until told.</summary>
-    /// <param name="beginning">What comes first.</param>
-    /// <param name="next">What comes then, over and over.</param>
-    /// <param name="ending">Tells.</param>
-    /// <returns>How often something was sent.</returns>
+    /// <summary>Sends until the server closes the connection, or until canceled.</summary>
+    /// <param name="beginning">The bytes to send first.</param>
+    /// <param name="next">Generates the bytes to send repeatedly after that.</param>
+    /// <param name="ending">A token that stops the flood.</param>
+    /// <returns>The number of sends.</returns>
     public async Task<long> Flood(byte[] beginning, Func<byte[]> next, CancellationToken ending)
     {
         var sent = 0L;
@@ -63,13 +63,13 @@ internal sealed class RawConnection : IDisposable
         }
         catch (Exception exception) when (exception is IOException or ObjectDisposedException or OperationCanceledException)
         {
-            // The server has had enough, or the test.
+            // The server closed the connection, or the test canceled the flood.
         }
 
         return sent;
     }
 
-    /// <summary>Reads all that comes until the connection ends; returns how many bytes that were.</summary>
+    /// <summary>Reads until the connection closes, and returns the number of bytes.</summary>
     public async Task<long> ReadToEnd(CancellationToken cancellationToken)
     {
         var buffer = new byte[16 << 10];
@@ -84,7 +84,7 @@ internal sealed class RawConnection : IDisposable
         }
         catch (IOException)
         {
-            // Ended by a reset.
+            // The connection was reset.
         }
 
         return total;

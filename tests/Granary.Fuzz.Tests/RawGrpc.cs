@@ -4,14 +4,14 @@ using Grpc.Core;
 
 namespace Granary.Fuzz.Tests;
 
-/// <summary>A call of gRPC whose frames are ours, all sent at once.</summary>
+/// <summary>A gRPC call with handcrafted frames, all sent together.</summary>
 internal static class RawGrpc
 {
-    /// <summary>Makes it, and waits for its end.</summary>
-    /// <param name="client">Of HTTP/2.</param>
+    /// <summary>Makes the call, and waits for its status.</summary>
+    /// <param name="client">An HTTP/2 client.</param>
     /// <param name="path">The method.</param>
-    /// <param name="frames">What is sent.</param>
-    /// <param name="cancellationToken">Leaves.</param>
+    /// <param name="frames">The request body.</param>
+    /// <param name="cancellationToken">A token that cancels the call.</param>
     public static async Task<Status> Call(HttpClient client, string path, byte[] frames, CancellationToken cancellationToken)
     {
         using var request = new HttpRequestMessage(HttpMethod.Post, path)

@@ -8,13 +8,13 @@ using Grpc.Core;
 
 namespace Granary.Fuzz.Tests;
 
-/// <summary>Snapshot files that were damaged: read and restored, or refused, in bounded time and memory.</summary>
+/// <summary>A damaged snapshot file is either restored or rejected, in bounded time and memory.</summary>
 public sealed class SnapshotFileTests : IDisposable
 {
     private const int PageBytes = 4096;
     private const int HashBytes = 32;
 
-    // Many times what the largest input takes to read: more is an allocation by a number in the file.
+    // Many times what the largest input needs. Anything more is an allocation sized by a number in the file.
     private const long MaxAllocated = 256 << 20;
 
     private static readonly TimeSpan Deadline = TimeSpan.FromSeconds(20);
@@ -59,7 +59,7 @@ public sealed class SnapshotFileTests : IDisposable
             var store = new MemoryStore();
             SnapshotLoad.Run(snapshot, store, bump, authOff: false, null, Stop);
 
-            // What was restored is what a server starts on.
+            // A server must be able to start on the restored store.
             using var replica = new Replica(store);
             ReplicaCheck.Run(store, null, Stop);
         });
@@ -67,7 +67,7 @@ public sealed class SnapshotFileTests : IDisposable
         Assert.True(allocated < MaxAllocated, $"{allocated >> 20} MiB were allocated");
     }
 
-    /// <summary>Whether it is refused in the ways that the commands know.</summary>
+    /// <summary>Whether the file is rejected with an exception that the commands handle.</summary>
     private static bool Refuses(Action use)
     {
         try
@@ -92,7 +92,7 @@ public sealed class SnapshotFileTests : IDisposable
             case 2 or 3:
                 return mutator.Mutate(seed, grow: false);
             default:
-                // The headers of pages and of their first elements, where the tree is.
+                // Targets the headers of pages and of their first elements, which hold the tree's structure.
                 var bytes = (byte[])seed.Clone();
                 for (var left = 1 + mutator.Below(3); left > 0; left--)
                 {
@@ -104,7 +104,7 @@ public sealed class SnapshotFileTests : IDisposable
         }
     }
 
-    // Also with the number that the page has at its new place, so that nothing but the tree tells.
+    // Also updates each page's number for its new position, so that only the tree's structure reveals the swap.
     private static byte[] SwapPages(Mutator mutator, byte[] seed)
     {
         var bytes = (byte[])seed.Clone();
@@ -119,7 +119,7 @@ public sealed class SnapshotFileTests : IDisposable
         return bytes;
     }
 
-    /// <summary>A snapshot with everything that one can hold.</summary>
+    /// <summary>A snapshot with every kind of content.</summary>
     private static async Task<byte[]> Saved()
     {
         await using var server = await Testing.Server.Start(Product.Granary, Stop, "--engine=memory", "--bcrypt-cost=4");

@@ -4,7 +4,7 @@ using Granary.Api.Pipeline;
 
 namespace Granary.Fuzz.Tests;
 
-/// <summary>Streams of frames that say anything, or are none, to every method that takes or gives a stream.</summary>
+/// <summary>Sends arbitrary or malformed frames to every streaming method.</summary>
 public sealed class StreamTests(FuzzedServer server) : IClassFixture<FuzzedServer>
 {
     private const int BetweenLooks = 100;
@@ -53,7 +53,7 @@ public sealed class StreamTests(FuzzedServer server) : IClassFixture<FuzzedServe
         catch (Exception exception) when (waits && deadline.IsCancellationRequested && exception is OperationCanceledException or HttpRequestException
             && !TestContext.Current.CancellationToken.IsCancellationRequested)
         {
-            // Nothing came to end it.
+            // The call was still open at the timeout.
         }
     }
 

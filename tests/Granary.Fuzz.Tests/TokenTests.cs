@@ -9,7 +9,7 @@ using Granary.Mvcc.Auth;
 
 namespace Granary.Fuzz.Tests;
 
-/// <summary>Tokens that nobody was given: none of them names a user, and none of them throws.</summary>
+/// <summary>Tokens that the server never issued identify no user, and cause no exception.</summary>
 public sealed class TokenTests : IDisposable
 {
     private static readonly TimeSpan Long = TimeSpan.FromDays(1);
@@ -18,7 +18,7 @@ public sealed class TokenTests : IDisposable
 
     private static readonly AuthState Auth = AuthState.Initial.With(new AuthChange(true, 7, [new AuthEntry(AuthEntryKind.User, "ann", Ann)]));
 
-    // What an attacker puts where the library decides how a token is read.
+    // Malicious headers, which tell the library how to read a token.
     private static readonly string[] Headers =
     [
         """{"alg":"none"}""", """{"alg":"None","typ":"JWT"}""", """{"alg":"HS256","typ":"JWT"}""", """{"alg":"ES256","kid":"../../x","jku":"http://127.0.0.1/"}""",
@@ -68,7 +68,7 @@ public sealed class TokenTests : IDisposable
             mutator => new FuzzInput("Find", Encoding.Latin1.GetBytes(mutator.OneIn(20) ? mutator.Of(given) : Forged(mutator, mutator.Of(given)))),
             input =>
             {
-                // A signature may be written in more than one way; what it is for may not.
+                // A signature has more than one valid encoding, but the signed content does not.
                 var text = Encoding.Latin1.GetString(input.Bytes);
                 var caller = tokens.Find(Auth, text);
                 Assert.True(caller is null || (signed.Contains(Signed(text)) && caller.User == "ann"), $"{caller?.User} is let in");
@@ -76,7 +76,7 @@ public sealed class TokenTests : IDisposable
             });
     }
 
-    /// <summary>Whoever has the key may say what they like: it is taken or refused.</summary>
+    /// <summary>Correctly signed tokens with arbitrary claims are either accepted or rejected.</summary>
     [Fact]
     public Task Signed_claims()
     {
@@ -123,7 +123,7 @@ public sealed class TokenTests : IDisposable
         };
     }
 
-    /// <summary>All up to the signature.</summary>
+    /// <summary>The part of a token before its signature.</summary>
     private static string Signed(string token) => token.LastIndexOf('.') is >= 0 and var dot ? token[..dot] : token;
 
     private JwtOptions Options(string method)

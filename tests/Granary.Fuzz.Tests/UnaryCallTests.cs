@@ -4,7 +4,7 @@ using Grpc.Core;
 
 namespace Granary.Fuzz.Tests;
 
-/// <summary>Requests of every unary method that say anything, or are none: each is answered, and the server goes on.</summary>
+/// <summary>Every unary method responds to arbitrary or malformed requests, and the server keeps running.</summary>
 public sealed class UnaryCallTests(FuzzedServer server) : IClassFixture<FuzzedServer>
 {
     private const int BetweenLooks = 200;

@@ -3,12 +3,12 @@ using Google.Protobuf.Reflection;
 
 namespace Granary.Fuzz.Tests;
 
-/// <summary>Messages of any type with anything in their fields, encoded; now and then a field that is of another kind than it should be.</summary>
+/// <summary>Generates encoded messages of any type with arbitrary field values, and occasionally a field of the wrong wire type.</summary>
 internal static class WireMessages
 {
     private const int MaxDepth = 5;
 
-    // Few, so that requests meet each other's keys, leases, users.
+    // Few words, so that requests collide on keys, leases and users.
     private static readonly string[] Words = ["a", "b", "c", "a", "b", "\0", "", "a\0", "zz", "ann", "r", "ä", new string('k', 300)];
 
     public static byte[] Of(MessageDescriptor type, Mutator mutator, int depth = 0)

@@ -4,7 +4,7 @@ using Google.Protobuf;
 
 namespace Granary.Cluster.Tests.Postgres;
 
-/// <summary>A clock that somebody sets: leadership, leases and membership go by how much time passes, and not by what time it is.</summary>
+/// <summary>Leadership, leases and membership depend on elapsed time, and are unaffected when the wall clock is changed.</summary>
 [Trait(Tier.Name, Tier.Full)]
 public sealed class PostgresClockTests : PostgresTest
 {
@@ -25,7 +25,7 @@ public sealed class PostgresClockTests : PostgresTest
         jumping.Variables["FAKETIME_CACHE_DURATION"] = "1";
         jumping.Variables["FAKETIME_DONT_FAKE_MONOTONIC"] = "1";
 
-        // It would mend the waits of programs of another kind, and makes those of .NET end at once.
+        // This libfaketime workaround is for other kinds of programs, and makes .NET's waits return immediately.
         jumping.Variables["FAKETIME_FORCE_MONOTONIC_FIX"] = "0";
         await leader.StartAgain(Stop);
         await follower.StartAgain(Stop);
@@ -43,7 +43,7 @@ public sealed class PostgresClockTests : PostgresTest
                 Assert.NotNull(await Get(server, "leased"));
                 var left = (await new Lease.LeaseClient(server.Channel).LeaseTimeToLiveAsync(new LeaseTimeToLiveRequest { ID = lease }, cancellationToken: Stop)).TTL;
 
-                // A term that had ended would have given it its full time again.
+                // A new term would have reset the lease to its full TTL.
                 Assert.InRange(left, TtlSeconds - (long)Stopwatch.GetElapsedTime(granted).TotalSeconds - 2, TtlSeconds);
             }
         }
@@ -52,14 +52,14 @@ public sealed class PostgresClockTests : PostgresTest
         Assert.True(await Database.IsLedBy(leader, Stop));
     }
 
-    // As a whole: it is read at any moment.
+    // Replaces the file atomically, because it may be read at any moment.
     private async Task Set(string offset)
     {
         await File.WriteAllTextAsync(_clock + ".new", offset, Stop);
         File.Move(_clock + ".new", _clock, overwrite: true);
     }
 
-    /// <summary>What time it is for a server, by what it says over HTTP.</summary>
+    /// <summary>A server's wall-clock time, as reported over HTTP.</summary>
     private static async Task<DateTimeOffset> Clock(Server server)
     {
         using var http = new HttpClient();

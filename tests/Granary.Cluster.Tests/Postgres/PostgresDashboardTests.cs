@@ -3,7 +3,7 @@ using Google.Protobuf;
 
 namespace Granary.Cluster.Tests.Postgres;
 
-/// <summary>Orleans' dashboard where there are several silos.</summary>
+/// <summary>The Orleans dashboard in a cluster.</summary>
 [Trait(Tier.Name, Tier.Full)]
 public sealed class PostgresDashboardTests : PostgresTest
 {
@@ -14,7 +14,7 @@ public sealed class PostgresDashboardTests : PostgresTest
     [Fact]
     public async Task It_counts_calls_on_all_silos_that_have_it_also_on_those_that_come_when_others_have_died()
     {
-        // Without it, and yet no hindrance to the others.
+        // This member has no dashboard, which must not affect the others.
         await Leader();
         var first = await Follower(Enabled);
         var second = await Follower(Enabled);
@@ -26,7 +26,7 @@ public sealed class PostgresDashboardTests : PostgresTest
         await CountsCalls(third, of: [second, third]);
     }
 
-    /// <summary>Reads at servers until the dashboard of one shows that their grains were called.</summary>
+    /// <summary>Reads from the servers until one server's dashboard shows that their grains were called.</summary>
     private static Task CountsCalls(Server shown, Server[] of) => Eventually.Holds(
         "the dashboard shows calls on each silo",
         async () =>

@@ -2,7 +2,7 @@ using Grpc.Core;
 
 namespace Granary.Cluster.Tests.Postgres;
 
-/// <summary>One of several servers has a full disk: the others go on, and so do the clients of that one where they can.</summary>
+/// <summary>When one member's disk is full, the others continue, and so do that member's clients where possible.</summary>
 [Trait(Tier.Name, Tier.Full)]
 public sealed class PostgresDiskTests : PostgresTest
 {
@@ -24,7 +24,7 @@ public sealed class PostgresDiskTests : PostgresTest
         Assert.True(await Put(other, "b", "3") > revision);
         disk.Free();
 
-        // Which may have ended, and is started as whoever looks after it would.
+        // The member may have exited. It is restarted, as a supervisor would do.
         if (!full.IsRunning)
         {
             await full.Kill(Stop);

@@ -5,7 +5,9 @@ using Grpc.Core;
 
 namespace Granary.Cluster.Tests.Postgres;
 
-/// <summary>Leaders that are killed or stopped: another takes over, nothing acknowledged is lost, and nothing stale is told.</summary>
+/// <summary>
+/// When a leader is killed or stopped, another member takes over, no acknowledged write is lost, and no stale data is returned.
+/// </summary>
 public sealed class PostgresFailoverTests : PostgresTest
 {
     private const int Rounds = 4;
@@ -38,12 +40,12 @@ public sealed class PostgresFailoverTests : PostgresTest
         var survivor = servers[Rounds % 2];
         for (var writer = 0; writer < Writers; writer++)
         {
-            // The last one may have been written though nobody heard of it.
+            // The last write may have been applied without being acknowledged.
             var kept = long.Parse((await Get(survivor, $"w{writer}"))!.Value.Span is var value ? System.Text.Encoding.UTF8.GetString(value) : "", CultureInfo.InvariantCulture);
             Assert.InRange(kept, last[writer], last[writer] + 1);
         }
 
-        // Every revision is one write, by the history that the survivor has of it.
+        // In the survivor's history, every revision is exactly one write.
         foreach (var (revision, written) in acknowledged)
         {
             var (key, value) = (written.Split('=')[0], written.Split('=')[1]);
@@ -54,7 +56,7 @@ public sealed class PostgresFailoverTests : PostgresTest
 
         Assert.Equal(await Database.Execute("SELECT max(index) FROM granary.log", Stop), await Database.Execute("SELECT count(*) FROM granary.log", Stop));
 
-        // Writes one number after the other until each is acknowledged, to whoever takes it.
+        // Writes consecutive numbers, retrying each on any server until it is acknowledged.
         async Task<long> Write(int writer)
         {
             long number = 0;
@@ -72,7 +74,7 @@ public sealed class PostgresFailoverTests : PostgresTest
                 }
                 catch (Exception exception) when (exception is RpcException or ObjectDisposedException)
                 {
-                    // A breath, so that others get to run.
+                    // Yields briefly, so that other writers can run.
                     target++;
                     await Task.Delay(TimeSpan.FromMilliseconds(20), Stop);
                 }
@@ -106,7 +108,7 @@ public sealed class PostgresFailoverTests : PostgresTest
             Assert.Equal(revision, Assert.Single(watch.ResponseStream.Current.Events).Kv.ModRevision);
         }
 
-        // A call that was under way to the leader ends with an error, and was not made.
+        // A call that was in flight to the leader fails without having been applied.
         static async Task<long> PutUntilTaken(Server server, string key, string value)
         {
             while (true)
@@ -127,7 +129,7 @@ public sealed class PostgresFailoverTests : PostgresTest
     [Trait(Tier.Name, Tier.Full)]
     public async Task A_leader_that_is_killed_and_started_again_before_its_lease_is_over_takes_the_first_write()
     {
-        // Longer than it takes to start.
+        // Longer than a server's startup.
         var server = await Leader("--election-timeout=15000");
         await Put(server, "key", "before");
         await server.Kill(Stop);
@@ -155,7 +157,8 @@ public sealed class PostgresFailoverTests : PostgresTest
             Assert.Equal(revision, watch.ResponseStream.Current.Events.Single().Kv.ModRevision);
         }
 
-        // What the stream does not bring comes from history, later, and with a complaint each time. A busy machine has one now and then.
+        // Commits that the stream misses are read from history later, with a warning each time. That happens occasionally on a busy
+        // machine.
         Assert.InRange(survivor.Log.Split("The commit stream").Length - 1, 0, 5);
     }
 
@@ -163,7 +166,7 @@ public sealed class PostgresFailoverTests : PostgresTest
     [Trait(Tier.Name, Tier.Native)]
     public async Task Leadership_moves_to_the_member_that_is_named_and_no_call_is_lost()
     {
-        // Nobody leads by themselves, however busy the machine is.
+        // Prevents spontaneous elections, however busy the machine is.
         const string flag = "--election-timeout=20000";
         var first = await Leader(flag);
         Server[] servers = [first, await Follower(flag), await Follower(flag)];
@@ -189,7 +192,7 @@ public sealed class PostgresFailoverTests : PostgresTest
 
         Assert.Equal(servers[2].MemberName, (await Get(first, "a"))!.Value.ToStringUtf8());
 
-        // One table tells of all.
+        // One table reports on all members.
         await servers[1].Stop(Stop);
         var refused = await Assert.ThrowsAsync<RpcException>(async () =>
             await new Maintenance.MaintenanceClient(servers[2].Channel).MoveLeaderAsync(new MoveLeaderRequest { TargetID = IdOf(servers[1]) }, cancellationToken: Stop));
@@ -226,7 +229,7 @@ public sealed class PostgresFailoverTests : PostgresTest
             Assert.Equal(last[writer].ToString(CultureInfo.InvariantCulture), (await Get(servers[writer % servers.Length], $"w{writer}"))!.Value.ToStringUtf8());
         }
 
-        // Each number until it is acknowledged, by any server; anything but "come again" fails the test.
+        // Retries each number on any server until it is acknowledged. Any error that is not retryable fails the test.
         async Task<int> Write(int writer)
         {
             var number = 0;
@@ -291,7 +294,7 @@ public sealed class PostgresFailoverTests : PostgresTest
         await Put(stopped, "a", "old");
         Signals.Send(stopped.ProcessId, Signals.StandStill);
 
-        // They wait in the stopped process, and are read when it goes on.
+        // These calls wait in the paused process, which reads them when it resumes.
         var early = Enumerable.Range(0, 20).Select(_ => Ask(stopped)).ToList();
         await Leads(other);
         await Put(other, "a", "new");
@@ -316,7 +319,7 @@ public sealed class PostgresFailoverTests : PostgresTest
         }
     }
 
-    /// <summary>Orleans sends what such a silo calls on itself to the others, which are behind it.</summary>
+    /// <summary>Orleans forwards such a silo's calls to itself to the other silos, whose replicas lag.</summary>
     [Fact]
     [Trait(Tier.Name, Tier.Full)]
     public async Task A_leader_that_the_others_take_for_dead_tells_nothing_old_until_it_ends()
@@ -344,7 +347,7 @@ public sealed class PostgresFailoverTests : PostgresTest
                 }
                 catch (RpcException)
                 {
-                    // It is going to end.
+                    // The server is about to exit.
                     await Task.Delay(10, Stop);
                 }
             }
@@ -355,7 +358,7 @@ public sealed class PostgresFailoverTests : PostgresTest
     [Trait(Tier.Name, Tier.Native)]
     public async Task A_leader_that_is_stopped_in_order_hands_over_at_once()
     {
-        // Far longer than the test's patience: nobody waits for it.
+        // Far longer than the test's timeout, so the test cannot pass by waiting for it.
         string[] flags = ["--election-timeout=50000", "--heartbeat-interval=100"];
         var first = await Leader(flags);
         var second = await Follower(flags);

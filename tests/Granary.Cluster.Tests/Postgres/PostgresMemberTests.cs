@@ -3,7 +3,7 @@ using Grpc.Core;
 
 namespace Granary.Cluster.Tests.Postgres;
 
-/// <summary>Members that are added before they are started, and learners, which follow and never lead.</summary>
+/// <summary>Members that are added before they are started, and learners, which replicate but never become the leader.</summary>
 [Trait(Tier.Name, Tier.Full)]
 public sealed class PostgresMemberTests : PostgresTest
 {
@@ -24,7 +24,7 @@ public sealed class PostgresMemberTests : PostgresTest
         Assert.Equal(2, (await Members(second)).Count);
         Assert.Equal(2, await Put(second, "a", "1"));
 
-        // Nobody comes under its name: it goes as it came.
+        // No server ever starts as this member, and it can still be removed.
         var never = (await Cluster(second).MemberAddAsync(new MemberAddRequest { PeerURLs = { "http://127.0.0.1:1" } }, cancellationToken: Stop)).Member;
         await Cluster(second).MemberRemoveAsync(new MemberRemoveRequest { ID = never.ID }, cancellationToken: Stop);
         Assert.Equal(2, (await Members(first)).Count);
@@ -96,13 +96,13 @@ public sealed class PostgresMemberTests : PostgresTest
         await IsRefused(EtcdErrors.BadLeaderTransferee, new Maintenance.MaintenanceClient(first.Channel).MoveLeaderAsync(new MoveLeaderRequest { TargetID = added.ID }, cancellationToken: Stop));
         await IsRefused(EtcdErrors.NotEnoughStartedMembers, Cluster(first).MemberRemoveAsync(new MemberRemoveRequest { ID = leading.ID }, cancellationToken: Stop));
 
-        // The learner is there when the leader goes, and another one leads that has yet to be started.
+        // Only the learner is running when the leader dies. The next leader is a member that has yet to be started.
         await first.Kill(Stop);
         var third = await Follower();
         await Leads(third);
         Assert.Equal(2L, await Database.Execute("SELECT term FROM granary.leadership", Stop));
 
-        // It may take a moment to find the new leader, and is refused until it has caught up.
+        // The learner may need a moment to find the new leader, and its promotion is rejected until it has caught up.
         await Eventually.Holds("it is promoted", () => TryPromote(third, added.ID), Generous, Stop);
         await IsRefused(EtcdErrors.MemberNotLearner, Cluster(third).MemberPromoteAsync(new MemberPromoteRequest { ID = added.ID }, cancellationToken: Stop));
         await Eventually.Holds("it serves as the others", async () => !(await Status(learner)).IsLearner, Generous, Stop);
@@ -139,7 +139,7 @@ public sealed class PostgresMemberTests : PostgresTest
 
     private static Task IsRefused<T>((StatusCode Code, string Text) error, AsyncUnaryCall<T> call) => IsRefused(error, call.ResponseAsync);
 
-    /// <summary>What etcd says.</summary>
+    /// <summary>etcd's error messages.</summary>
     private static class EtcdErrors
     {
         public static readonly (StatusCode, string) PeerUrlExists = (StatusCode.FailedPrecondition, "etcdserver: Peer URLs already exists");

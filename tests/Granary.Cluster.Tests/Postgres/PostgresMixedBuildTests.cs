@@ -5,7 +5,7 @@ using Grpc.Core;
 
 namespace Granary.Cluster.Tests.Postgres;
 
-/// <summary>A native server and one on the runtime, as a program with grains of its own is, understand each other in one cluster.</summary>
+/// <summary>A native server and a server on the .NET runtime, such as an embedded one, interoperate in one cluster.</summary>
 [Trait(Tier.Name, Tier.Native)]
 public sealed class PostgresMixedBuildTests : PostgresTest
 {
@@ -31,7 +31,7 @@ public sealed class PostgresMixedBuildTests : PostgresTest
         Assert.Equal((StatusCode.NotFound, "etcdserver: requested lease not found"), (refusal.StatusCode, refusal.Status.Detail));
     }
 
-    // The dashboard's routes and its JSON are made by reflection: what a native server lacks shows as another answer.
+    // The dashboard's routes and JSON rely on reflection, so code that the native server lacks shows as a different response.
     [Fact]
     public async Task Their_dashboards_answer_alike_on_every_route()
     {
@@ -58,7 +58,7 @@ public sealed class PostgresMixedBuildTests : PostgresTest
         ];
         foreach (var route in routes)
         {
-            // Figures change between two questions, and with them which lists are empty.
+            // The statistics change between two requests, and so does which lists are empty.
             await Eventually.Holds(
                 $"both answer {route} with the same members",
                 async () =>

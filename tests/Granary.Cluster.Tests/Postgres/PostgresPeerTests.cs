@@ -5,7 +5,7 @@ using Grpc.Core;
 
 namespace Granary.Cluster.Tests.Postgres;
 
-/// <summary>Members among themselves: what they hide on the network and whom they let in, and what each knows of the others' clients.</summary>
+/// <summary>Traffic between members: encryption, peer authentication, and what each member knows about the others' clients.</summary>
 public sealed class PostgresPeerTests : PostgresTest
 {
     private readonly string _directory = Directory.CreateTempSubdirectory("granary-peers-").FullName;
@@ -15,7 +15,7 @@ public sealed class PostgresPeerTests : PostgresTest
     {
         Authority,
 
-        /// <summary>Only the authority above theirs is trusted, so that each shows the certificates up to it.</summary>
+        /// <summary>Only the root CA above the members' CA is trusted, so each member presents the intermediate certificates.</summary>
         Chain,
         ByThemselves,
     }
@@ -35,7 +35,7 @@ public sealed class PostgresPeerTests : PostgresTest
         Assert.Equal("1", (await Get(first, "a"))!.Value.ToStringUtf8());
         Assert.Equal("1", (await Get(second, "a"))!.Value.ToStringUtf8());
 
-        // In plain words, with no certificate, and with one of somebody else's.
+        // Connects in plain text, without a certificate, and with a certificate from another CA.
         var stranger = new Authority(_directory, "strangers").Issue("stranger");
         using var strangers = System.Security.Cryptography.X509Certificates.X509Certificate2.CreateFromPemFile(stranger.CertificateFile, stranger.KeyFile);
         Assert.True(await IsTurnedAway(first, certificate: null));
@@ -104,7 +104,7 @@ public sealed class PostgresPeerTests : PostgresTest
         await auth.AuthEnableAsync(new AuthEnableRequest(), cancellationToken: Stop);
         await MustShareTokens();
 
-        // One has read from its disk what the other has gone through.
+        // One member loaded from its disk the state that the other built by applying records.
         var headers = new Metadata { { "token", await Token(second) } };
         await auth.UserAddAsync(new AuthUserAddRequest { Name = "late", Password = "l" }, headers, cancellationToken: Stop);
         await second.Stop(Stop);
@@ -153,7 +153,7 @@ public sealed class PostgresPeerTests : PostgresTest
         await Follower(flag);
         await Task.WhenAll(Enumerable.Range(0, 100).Select(i => Put(leader, $"k{i}", "v")));
 
-        // Who joins now reads another value than the others have.
+        // A member that joins now reads a different value than the others have.
         await Database.Execute(
             "UPDATE granary.log SET record = decode(replace(encode(record, 'hex'), encode('right', 'hex'), encode('wrong', 'hex')), 'hex')", Stop);
         var wrong = await Follower(flag);
@@ -187,7 +187,7 @@ public sealed class PostgresPeerTests : PostgresTest
         Assert.Equal(3, await Put(leader, "a", "right"));
     }
 
-    /// <summary>Whether a connection is ended by the other side, by its handshake or as soon as something is sent.</summary>
+    /// <summary>Whether the server closes a connection, during the handshake or as soon as data is sent.</summary>
     private static async Task<bool> IsTurnedAway(Server server, System.Security.Cryptography.X509Certificates.X509Certificate2? certificate)
     {
         using var client = new TcpClient();

@@ -4,8 +4,8 @@ using Grpc.Core;
 namespace Granary.Cluster.Tests.Postgres;
 
 /// <summary>
-/// What has gone wrong with several members of etcd, each by the number of its issue. A leader that was paused and served stale reads (20418) is in
-/// <see cref="PostgresFailoverTests"/>, snapshots that are taken over one after the other (18055) in <see cref="PostgresTroubleTests"/>.
+/// Scenarios from known bugs in etcd clusters, named by their etcd issue. A paused leader that served stale reads (20418) is covered in
+/// <see cref="PostgresFailoverTests"/>, and consecutive snapshot transfers (18055) in <see cref="PostgresTroubleTests"/>.
 /// </summary>
 [Trait(Tier.Name, Tier.Full)]
 public sealed class PostgresPitfallTests : PostgresTest
@@ -14,7 +14,7 @@ public sealed class PostgresPitfallTests : PostgresTest
 
     private static readonly ByteString Key = ByteString.CopyFromUtf8("k");
 
-    /// <summary>A write that was refused did not count on one member, which lay behind the others from then on.</summary>
+    /// <summary>One etcd member rejected a write that the others applied, and its revision lagged from then on.</summary>
     [Fact]
     public async Task Issue_14571_what_authentication_refuses_counts_the_same_on_all_members()
     {
@@ -61,7 +61,7 @@ public sealed class PostgresPitfallTests : PostgresTest
         }
     }
 
-    /// <summary>A member that had been parted from the others told a watcher of what it had been told before.</summary>
+    /// <summary>A partitioned etcd member sent a watcher events that it had already received.</summary>
     [Fact]
     public async Task Issue_15271_a_watch_that_moves_to_a_member_that_is_behind_hears_nothing_twice()
     {
@@ -70,7 +70,7 @@ public sealed class PostgresPitfallTests : PostgresTest
         var seen = await Put(leader, "k", "1");
         Assert.Equal("1", (await Get(behind, "k"))!.Value.ToStringUtf8());
 
-        // It hears neither the leader nor the database.
+        // The member is cut off from both the leader and the database.
         TcpProxy[] wires = [group.PeerWireOf(leader), group.PeerWireOf(behind), group.WireOf(behind)];
         Array.ForEach(wires, static wire => wire.Set(TcpProxy.Wire.Cut));
         for (var i = 2; i <= 10; i++)
@@ -90,7 +90,7 @@ public sealed class PostgresPitfallTests : PostgresTest
         Assert.Equal((seen + 1, "11"), (Assert.Single(watch.ResponseStream.Current.Events).Kv.ModRevision, watch.ResponseStream.Current.Events[0].Kv.Value.ToStringUtf8()));
     }
 
-    /// <summary>A txn that read an old revision came to something else where a compaction had been carried out already.</summary>
+    /// <summary>A txn that read an old revision had a different result on etcd members that had already compacted it.</summary>
     [Fact]
     public async Task Issue_18667_a_txn_that_reads_an_old_revision_comes_to_the_same_everywhere_beside_compactions()
     {
@@ -115,7 +115,7 @@ public sealed class PostgresPitfallTests : PostgresTest
 
         await AreAlike(servers);
 
-        // It writes only if it may read.
+        // The txn writes only if its read succeeds.
         static async Task<string> Txn(Server server, long revision)
         {
             var txn = new TxnRequest
@@ -140,19 +140,19 @@ public sealed class PostgresPitfallTests : PostgresTest
 
     private async Task<Server[]> Start(params string[] flags)
     {
-        // Nobody is to be elected by themselves, however busy the machine is.
+        // Prevents spontaneous elections, however busy the machine is.
         string[] all = ["--election-timeout=20000", .. flags];
         return [await Leader(all), await Follower(all), await Follower(all)];
     }
 
-    /// <summary>All have the same records, and come to the same by them.</summary>
+    /// <summary>Checks that all members have applied the same records and reached the same state.</summary>
     private static async Task AreAlike(Server[] servers)
     {
         var revision = await Put(servers[0], "last", "");
         var states = new List<(ulong, uint)>();
         foreach (var server in servers)
         {
-            // A read through a member waits until it has all.
+            // A linearizable read waits until the member has caught up.
             await Get(server, "last");
             var maintenance = new Maintenance.MaintenanceClient(server.Channel);
             states.Add((

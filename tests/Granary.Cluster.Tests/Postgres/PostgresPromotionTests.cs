@@ -4,7 +4,9 @@ using Grpc.Core;
 
 namespace Granary.Cluster.Tests.Postgres;
 
-/// <summary>A database with a synchronous standby, whose primary dies: processes find the new one, and nothing acknowledged is lost.</summary>
+/// <summary>
+/// When the primary of a database with a synchronous standby dies, members find the new primary, and no acknowledged write is lost.
+/// </summary>
 [Trait(Tier.Name, Tier.Full)]
 public sealed class PostgresPromotionTests : PostgresTest
 {
@@ -28,7 +30,7 @@ public sealed class PostgresPromotionTests : PostgresTest
         await standby.Promote(Stop);
         await Written();
 
-        // The leader over the new primary is as mortal as over the old one.
+        // Leader failover works on the new primary as it did on the old one.
         var leader = await standby.IsLedBy(servers[0], Stop) ? servers[0] : servers[1];
         Assert.True(await standby.IsLedBy(leader, Stop));
         await leader.Kill(Stop);

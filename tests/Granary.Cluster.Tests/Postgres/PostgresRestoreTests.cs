@@ -3,7 +3,9 @@ using Grpc.Core;
 
 namespace Granary.Cluster.Tests.Postgres;
 
-/// <summary>Several silos that begin with what a restore has made: the first is started on that directory, the others on empty ones.</summary>
+/// <summary>
+/// A cluster that starts from a restored snapshot: the first member starts on the restored directory, and the others on empty ones.
+/// </summary>
 [Trait(Tier.Name, Tier.Full)]
 public sealed class PostgresRestoreTests : PostgresTest
 {
@@ -43,7 +45,7 @@ public sealed class PostgresRestoreTests : PostgresTest
         var lease = await new Protos.Lease.LeaseClient(second.Channel).LeaseTimeToLiveAsync(new LeaseTimeToLiveRequest { ID = 7, Keys = true }, headers, cancellationToken: Stop);
         Assert.Equal((1000, "k0"), ((int)lease.GrantedTTL, Assert.Single(lease.Keys).ToStringUtf8()));
 
-        // The first is a copy as the others are.
+        // The first member is now an ordinary replica, like the others.
         await first.Kill(Stop);
         await Eventually.Holds("the other one leads", () => Database.IsLedBy(second, Stop), Generous, Stop);
         Assert.Equal(Values + 2, (await kv.PutAsync(new PutRequest { Key = ByteString.CopyFromUtf8("new") }, headers, cancellationToken: Stop)).Header.Revision);
@@ -68,7 +70,7 @@ public sealed class PostgresRestoreTests : PostgresTest
         Assert.Equal("1", (await Get(first, "a"))!.Value.ToStringUtf8());
     }
 
-    /// <summary>Of a server with users, a lease and some megabytes.</summary>
+    /// <summary>Returns a snapshot of a server with users, a lease and a few megabytes of data.</summary>
     private static async Task<string> Snapshot()
     {
         await using var server = await Server.Start(Product.Granary, Stop);

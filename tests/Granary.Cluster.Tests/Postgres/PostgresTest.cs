@@ -4,10 +4,10 @@ using Grpc.Net.Client;
 
 namespace Granary.Cluster.Tests.Postgres;
 
-/// <summary>Tests of processes that share a log in a PostgreSQL of their own.</summary>
+/// <summary>The base of tests of a cluster with its own PostgreSQL server.</summary>
 public abstract class PostgresTest : IAsyncLifetime
 {
-    /// <summary>The exit code of a server that can write no more.</summary>
+    /// <summary>The exit code of a server that can no longer write.</summary>
     protected const int CannotWrite = 74;
 
     protected static readonly TimeSpan Generous = TimeSpan.FromSeconds(60);
@@ -22,7 +22,7 @@ public abstract class PostgresTest : IAsyncLifetime
 
     public async ValueTask DisposeAsync()
     {
-        // A server that has lacked code throws here. The others and the database end all the same.
+        // Disposing a native server that was missing code throws. The other servers and the database are still stopped.
         await using (Database)
         {
             await Task.WhenAll(_servers.Select(static server => server.DisposeAsync().AsTask()));
@@ -31,11 +31,11 @@ public abstract class PostgresTest : IAsyncLifetime
         GC.SuppressFinalize(this);
     }
 
-    /// <summary>A server that leads.</summary>
+    /// <summary>Starts a server that becomes the leader.</summary>
     protected Task<Server> Leader(params string[] flags) => Leader(null, flags);
 
-    /// <param name="port">By which it reaches the database.</param>
-    /// <param name="flags">Its other flags.</param>
+    /// <param name="port">The port through which the server reaches the database.</param>
+    /// <param name="flags">Additional flags.</param>
     protected async Task<Server> Leader(int? port, params string[] flags)
     {
         var server = NotStarted(port, flags);
@@ -43,13 +43,13 @@ public abstract class PostgresTest : IAsyncLifetime
         return server;
     }
 
-    /// <summary>A server that follows, as another one leads.</summary>
+    /// <summary>Starts a server that becomes a follower, because there already is a leader.</summary>
     protected Task<Server> Follower(params string[] flags) => Leader(null, flags);
 
     protected Server NotStarted(int? port, params string[] flags) => Over(Database.ConnectionString(port), flags);
 
-    /// <param name="connection">How it reaches its database.</param>
-    /// <param name="flags">Its other flags.</param>
+    /// <param name="connection">The server's connection string.</param>
+    /// <param name="flags">Additional flags.</param>
     protected Server Over(string connection, params string[] flags)
     {
         var server = Server.NotStarted(Product.Granary, ["--engine=postgres", $"--postgres={connection}", .. flags]);
@@ -57,14 +57,14 @@ public abstract class PostgresTest : IAsyncLifetime
         return server;
     }
 
-    /// <summary>Waits until a server that followed leads and serves.</summary>
+    /// <summary>Waits until a follower has become the leader and serves requests.</summary>
     protected Task Leads(Server server) => Eventually.Holds(
         "it leads",
         async () =>
         {
             try
             {
-                // Whoever follows serves as well: that it answers says nothing.
+                // A follower serves requests too, so a response alone proves nothing.
                 return await Database.IsLedBy(server, Stop) && await Get(server, "leads") is null;
             }
             catch (RpcException)

@@ -4,19 +4,21 @@ using Grpc.Core;
 
 namespace Granary.Cluster.Tests.Postgres;
 
-/// <summary>A database that is away, slow to answer or cut off: what was acknowledged stays, nothing is written twice, and nothing stale is told.</summary>
+/// <summary>
+/// When the database is down, slow or unreachable, acknowledged writes stay, nothing is written twice, and no stale data is returned.
+/// </summary>
 public sealed class PostgresTroubleTests : PostgresTest
 {
     private const int Cuts = 20;
 
-    // Nobody takes over meanwhile.
+    // Prevents another member from taking over.
     private static readonly string[] Patient = ["--election-timeout=50000"];
 
     [Fact]
     [Trait(Tier.Name, Tier.Full)]
     public async Task A_database_that_is_killed_and_started_again_loses_nothing_and_needs_no_restart_of_ours()
     {
-        // Long enough for a busy machine to say that it is there again.
+        // Long enough for a server on a busy machine to send a heartbeat again.
         const string flag = "--election-timeout=4000";
         var server = await Leader(flag);
         await Follower(flag);
@@ -31,11 +33,11 @@ public sealed class PostgresTroubleTests : PostgresTest
         Assert.InRange(Stopwatch.GetElapsedTime(start), TimeSpan.FromSeconds(6), Generous);
         await Assert.ThrowsAsync<RpcException>(() => waiting);
 
-        // What needs no leader is answered still, what does is not.
+        // Requests that need no leader are still served; the others are not.
         Assert.Equal("1", (await Get(server, "a", isSerializable: true))!.Value.ToStringUtf8());
         Assert.Equal("etcdserver: request timed out", (await Assert.ThrowsAsync<RpcException>(() => Get(server, "a"))).Status.Detail);
 
-        // Whoever asks for a leader, or after one, is told at once that there is none.
+        // A call that requires a leader, or asks which member it is, learns immediately that there is none.
         var status = await new Maintenance.MaintenanceClient(server.Channel).StatusAsync(new StatusRequest(), cancellationToken: Stop);
         Assert.Equal((0UL, "etcdserver: no leader"), (status.Leader, status.Errors[0]));
         Assert.Contains("RAFT NO LEADER", await PlainHttp.Get(server.Address + "/health", Stop), StringComparison.Ordinal);
@@ -46,7 +48,7 @@ public sealed class PostgresTroubleTests : PostgresTest
         await Database.StartAgain(Stop);
         await Leads(server);
 
-        // It was not renewed for longer than it lives, since nobody could.
+        // The lease went unrenewed for longer than its TTL, because renewal was impossible.
         using (var renewal = leases.LeaseKeepAlive(cancellationToken: Stop))
         {
             await renewal.RequestStream.WriteAsync(new LeaseKeepAliveRequest { ID = lease.ID }, Stop);
@@ -54,13 +56,13 @@ public sealed class PostgresTroubleTests : PostgresTest
             Assert.Equal(5, renewal.ResponseStream.Current.TTL);
         }
 
-        // It was on its way, as the other may have been before it: it is written once, or not at all.
+        // The write was in flight, as the previous one may have been. It is applied at most once.
         var found = (await Get(server, "a"))!;
         Assert.True((found.Value.ToStringUtf8(), found.ModRevision - before) is ("1", 0) or ("2", 1 or 2), $"{found}");
         var after = await Put(server, "c", "1");
         Assert.InRange(after, before + 1, before + 3);
 
-        // Nobody took over, though nobody heard of the leader for longer than its lease time.
+        // No member took over, although the leader sent no heartbeat for longer than its leader lease.
         Assert.True(server.IsRunning);
         Assert.Equal(1L, await Database.Execute("SELECT term FROM granary.leadership", Stop));
     }
@@ -73,7 +75,7 @@ public sealed class PostgresTroubleTests : PostgresTest
         await Put(server, "a", "1");
         await Database.Execute("SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE application_name = 'granary'", Stop);
 
-        // By then the keep-alive has found the idle connection broken, which has the next statement fail in another way.
+        // By then the keep-alive has detected the broken idle connection, so the next statement fails differently.
         var ended = Stopwatch.GetTimestamp();
         await Eventually.Holds("the keep-alive was sent", () => Task.FromResult(Stopwatch.GetElapsedTime(ended) > TimeSpan.FromSeconds(7)), Generous, Stop);
         Assert.Equal(3, await Put(server, "a", "2"));
@@ -84,7 +86,7 @@ public sealed class PostgresTroubleTests : PostgresTest
     {
         await using var wire = TcpProxy.To(Database.Port);
 
-        // So seldom that it is the answer to the append that is cut off.
+        // Heartbeats are so rare that the response that is cut is the append's.
         var server = await Leader(wire.Port, [.. Patient, "--heartbeat-interval=10000"]);
         for (var i = 0; i < Cuts; i++)
         {
@@ -114,7 +116,7 @@ public sealed class PostgresTroubleTests : PostgresTest
         await Leads(other);
         await Put(other, "a", "new");
 
-        // It still runs, and knows that it does not know.
+        // The server keeps running, and reports that the outcome is unknown.
         Assert.Equal("etcdserver: request timed out", (await Assert.ThrowsAsync<RpcException>(() => Get(cutOff, "a"))).Status.Detail);
         Assert.Equal("old", (await Get(cutOff, "a", isSerializable: true))!.Value.ToStringUtf8());
         wire.Set(TcpProxy.Wire.Whole);
@@ -166,7 +168,7 @@ public sealed class PostgresTroubleTests : PostgresTest
         await Put(leader, "early", "1");
         await behind.Stop(Stop);
 
-        // It has the first records, and later needs one that is not kept any more.
+        // The follower has the first records, and later needs one that is no longer retained.
         await leader.Stop(Stop);
         await behind.StartAgain(Stop);
         Assert.Equal("1", (await Get(behind, "early"))!.Value.ToStringUtf8());
@@ -227,7 +229,7 @@ public sealed class PostgresTroubleTests : PostgresTest
         Assert.Equal("1", (await Get(one, "a"))!.Value.ToStringUtf8());
         await one.Stop(Stop);
 
-        // The replica of one is not that of the other.
+        // A replica of one cluster does not belong to the other.
         await two.Stop(Stop);
         var mixed = NotStarted(null, "--postgres-schema=two");
         Directory.Move(one.DataDirectory, mixed.DataDirectory);
@@ -251,7 +253,7 @@ public sealed class PostgresTroubleTests : PostgresTest
             Generous,
             Stop);
 
-        // PostgreSQL commits what is cancelled while it waits for a standby, and says that all is well.
+        // PostgreSQL commits a transaction that is canceled while waiting for a standby, and reports success.
         Assert.Equal("etcdserver: request timed out", (await Assert.ThrowsAsync<RpcException>(() => Put(server, "a", "2"))).Status.Detail);
         Assert.Equal("etcdserver: request timed out", (await Assert.ThrowsAsync<RpcException>(() => Get(server, "a"))).Status.Detail);
         await Database.Execute("ALTER SYSTEM RESET synchronous_standby_names", Stop);
@@ -308,7 +310,8 @@ public sealed class PostgresTroubleTests : PostgresTest
 
         Assert.Equal("lost", (await Get(follower, "a"))!.Value.ToStringUtf8());
 
-        // A standby without the last seconds is promoted, and another process is the first that finds it: its term has the number of the one that is lost.
+        // A standby that lacks the last seconds is promoted, and another member connects to it first. That member's term has the same
+        // number as the lost term.
         Signals.Send(follower.ProcessId, Signals.StandStill);
         await leader.Kill(Stop);
         await Database.Execute(
@@ -329,11 +332,12 @@ public sealed class PostgresTroubleTests : PostgresTest
             }
             catch (RpcException)
             {
-                // It serves no more.
+                // The server no longer serves requests.
             }
         }
 
-        // The other process has declared it dead while it stood still, and it may learn of that first. Its next start tells of the records in any case.
+        // The other member declared it dead while it was paused, and it may learn that first. Its next start reports the lost records in
+        // either case.
         await follower.Ended("the database has lost its records", Stop);
         Assert.Matches("the database has lost records|I have been told I am dead", follower.Log);
         Assert.Contains("the database has lost records", (await follower.StartExpectingRefusal(Stop)).Said, StringComparison.Ordinal);
@@ -343,7 +347,7 @@ public sealed class PostgresTroubleTests : PostgresTest
     [Trait(Tier.Name, Tier.Full)]
     public async Task An_append_changes_no_row_of_which_a_long_transaction_would_keep_every_version()
     {
-        // Signs of life change one: they are to be few.
+        // Each heartbeat updates a row, so they must be rare.
         var server = await Leader([.. Patient, "--heartbeat-interval=10000"]);
         await Put(server, "a", "0");
         var before = await Rows();

@@ -4,7 +4,7 @@ using Google.Protobuf;
 
 namespace Granary.Conformance.Tests.Compatibility;
 
-/// <summary>Which methods the tests of this run have called at which server, with which fields, and which of them were answered.</summary>
+/// <summary>Records which methods this run's tests called on which server, with which fields, and which calls succeeded.</summary>
 internal static class CallNotes
 {
     private static readonly ConcurrentDictionary<(string Name, Product Product, string Test), byte> Shown = new();
@@ -12,7 +12,7 @@ internal static class CallNotes
     private static readonly ConcurrentDictionary<string, byte> Run = new();
     private static readonly AsyncLocal<bool> IsUnnoted = new();
 
-    /// <summary>The test that runs has been run.</summary>
+    /// <summary>Records that the current test has run.</summary>
     public static void Begun(Type type, MethodInfo method) => Run.TryAdd($"{type.FullName}.{method.Name}", 0);
 
     /// <summary>Whether every test of the suite has been run.</summary>
@@ -21,13 +21,13 @@ internal static class CallNotes
         .SelectMany(static type => type.GetMethods().Where(static method => method.GetCustomAttribute<FactAttribute>() is not null).Select(method => $"{type.FullName}.{method.Name}"))
         .All(Run.ContainsKey);
 
-    /// <summary>What is called from here to the end of the async method is not noted: it is said in every test, or chance decides what it is.</summary>
+    /// <summary>Stops recording calls until the end of the async method, because they occur in every test or are random.</summary>
     public static void LeaveOut() => IsUnnoted.Value = true;
 
-    /// <summary>A test calls a method.</summary>
+    /// <summary>Records that a test called a method.</summary>
     public static void Called(Product product, string method) => Note(product, method);
 
-    /// <summary>A request of a test has these fields, in whatever is in it too.</summary>
+    /// <summary>Records the fields of a request, including nested ones.</summary>
     public static void Sent(Product product, IMessage message)
     {
         foreach (var field in message.Descriptor.Fields.InDeclarationOrder().Where(field => !Rendering.IsDefault(field, message)))
@@ -49,7 +49,7 @@ internal static class CallNotes
         }
     }
 
-    /// <summary>A method has had an answer that is no error.</summary>
+    /// <summary>Records that a method returned a successful response.</summary>
     public static void Answered(Product product, string method)
     {
         if (product == Product.Granary)

@@ -4,7 +4,7 @@ using Grpc.Core.Interceptors;
 
 namespace Granary.Conformance.Tests.Compatibility;
 
-/// <summary>Notes the calls of a test on their way to a server.</summary>
+/// <summary>Records a test's calls to a server.</summary>
 internal sealed class CallNoting(Product product) : Interceptor
 {
     public override AsyncUnaryCall<TResponse> AsyncUnaryCall<TRequest, TResponse>(

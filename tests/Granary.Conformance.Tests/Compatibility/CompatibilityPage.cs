@@ -6,10 +6,10 @@ using Granary.Protos.Concurrency;
 
 namespace Granary.Conformance.Tests.Compatibility;
 
-/// <summary>The page that says of each method and field of etcd's API what becomes of it, and how many tests show it.</summary>
+/// <summary>The page that lists each method and field of etcd's API with its status and the number of tests that cover it.</summary>
 internal static partial class CompatibilityPage
 {
-    /// <summary>Of a method that no test calls.</summary>
+    /// <summary>The status of a method that no test calls.</summary>
     public const string NoTest = "no test";
 
     private const string Answers = "answers";
@@ -20,7 +20,7 @@ internal static partial class CompatibilityPage
     private static IEnumerable<MethodDescriptor> Methods =>
         ((FileDescriptor[])[RpcReflection.Descriptor, LockReflection.Descriptor, ElectionReflection.Descriptor]).SelectMany(static file => file.Services).SelectMany(static service => service.Methods);
 
-    /// <summary>The messages that a request can be made of, in the order in which they come first.</summary>
+    /// <summary>The message types that can occur in a request, in order of first occurrence.</summary>
     private static List<MessageDescriptor> Requests
     {
         get
@@ -46,7 +46,7 @@ internal static partial class CompatibilityPage
 
     public static string NameOf(FieldDescriptor field) => $"{field.ContainingType.FullName}.{field.Name}";
 
-    /// <summary>As a run shows it.</summary>
+    /// <summary>Renders the page from this run's records.</summary>
     public static string Write()
     {
         var page = new StringBuilder("""
@@ -92,7 +92,7 @@ internal static partial class CompatibilityPage
         return page.ToString();
     }
 
-    /// <summary>What a page claims: of each method what becomes of it, and of all how many tests there are.</summary>
+    /// <summary>Parses a page's claims: each method's status, and the test count of each method and field.</summary>
     public static (Dictionary<string, string> Fates, Dictionary<string, int> Tests) Read(string page)
     {
         var methods = MethodRow().Matches(page);

@@ -7,13 +7,13 @@ using Xunit.v3;
 
 namespace Granary.Conformance.Tests.Compatibility;
 
-/// <summary>The page of compatibility is about the API as it is.</summary>
+/// <summary>The compatibility page matches the current API.</summary>
 public sealed class CompatibilityTests
 {
     [Fact]
     public async Task The_page_has_every_method_and_every_field_of_a_request()
     {
-        // Whatever the notes of this run are: what they are about is the same.
+        // The set of methods and fields is the same regardless of which tests have run.
         var (fates, tests) = CompatibilityPage.Read(await File.ReadAllTextAsync(CompatibilityPage.Path, TestContext.Current.CancellationToken));
         var wanted = CompatibilityPage.Read(CompatibilityPage.Write());
         Assert.Equal(wanted.Fates.Keys, fates.Keys);
@@ -22,7 +22,7 @@ public sealed class CompatibilityTests
     }
 }
 
-/// <summary>When every test has been run, what the page claims has been shown.</summary>
+/// <summary>After a run of all tests, checks that the page's claims were demonstrated.</summary>
 public sealed class CompatibilityCheck : IAsyncLifetime
 {
     private static bool IsToBeWritten => Environment.GetEnvironmentVariable("GRANARY_WRITE_COMPATIBILITY") is { Length: > 0 };
@@ -52,7 +52,7 @@ public sealed class CompatibilityCheck : IAsyncLifetime
     }
 }
 
-/// <summary>Notes that a test is run.</summary>
+/// <summary>Records that a test runs.</summary>
 [AttributeUsage(AttributeTargets.Assembly)]
 public sealed class NotedTestAttribute : BeforeAfterTestAttribute
 {

@@ -4,12 +4,12 @@ using Grpc.Core.Interceptors;
 
 namespace Granary.Conformance.Tests;
 
-/// <summary>The calls of the suite to a server.</summary>
+/// <summary>The suite's calls to a server.</summary>
 internal static class ServerCalls
 {
     extension(Server server)
     {
-        /// <summary>By which the tests call it, so that the page of compatibility knows of it.</summary>
+        /// <summary>The invoker that tests use, which records their calls for the compatibility page.</summary>
         public CallInvoker Calls => server.Channel.Intercept(new CallNoting(server.Product));
     }
 }

@@ -3,11 +3,13 @@ using Grpc.Core;
 
 namespace Granary.Conformance.Tests.Tls;
 
-/// <summary>Clients as they are, with a certificate that is their user and with a password over TLS: npm's etcd3, dotnet-etcd, etcd3gw.</summary>
+/// <summary>
+/// Unmodified clients (npm's etcd3, dotnet-etcd, etcd3gw) that authenticate with a certificate, and with a password over TLS.
+/// </summary>
 [Trait(Tier.Name, Tier.Native)]
 public sealed class CertificateClientTests : IDisposable
 {
-    // What the three may do is the same: ann has mine/.
+    // All three clients have the same permissions: ann may use mine/.
     private static readonly string[] SetUp =
     [
         "user add root:r", "role add root", "user grant-role root root", "user add ann:a", "role add mine", "role grant-permission mine readwrite mine/ mine0",
@@ -110,7 +112,7 @@ public sealed class CertificateClientTests : IDisposable
     {
         var python = await Repository.Tool("get-etcd3gw", Stop);
 
-        // The gateway takes no user from a certificate: it must be one without a name.
+        // The gateway does not derive a user from a certificate, so the certificate must have no name.
         var unnamed = _authority.Issue("");
         await Alike(
             address => Tool.Start(python, ["-c", Etcd3gw, new Uri(address).Authority, _authority.CertificateFile, unnamed.CertificateFile, unnamed.KeyFile]),
@@ -126,7 +128,7 @@ public sealed class CertificateClientTests : IDisposable
             var (server, address) = await Start(product, isCertificateAsked: true);
             await using (server)
             {
-                // Its own switch between plain and secure is by the credentials: the certificates are the handler's.
+                // This client selects TLS by its credentials, but takes the certificates from the handler.
                 using var client = new EtcdClient(address, configureSslOptions: tls =>
                 {
                     var own = Secured.Client(_authority, _ann);
@@ -140,7 +142,7 @@ public sealed class CertificateClientTests : IDisposable
         }
     }
 
-    /// <summary>Runs the same client against both; what it says must be the same, and have these words.</summary>
+    /// <summary>Runs the same client against both servers. The output must match, and contain these words.</summary>
     private async Task Alike(Func<string, System.Diagnostics.Process> start, string words, bool isCertificateAsked)
     {
         var said = new List<string>();
@@ -161,7 +163,7 @@ public sealed class CertificateClientTests : IDisposable
         Assert.Equal(said[0], said[1]);
     }
 
-    /// <summary>A server on which ann has mine/, and authentication is on.</summary>
+    /// <summary>Starts a server with authentication enabled, on which ann may use mine/.</summary>
     private async Task<(Server Server, string Address)> Start(Product product, bool isCertificateAsked)
     {
         var (server, address) = await Secured.Start(

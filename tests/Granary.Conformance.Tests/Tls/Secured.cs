@@ -3,16 +3,16 @@ using System.Security.Cryptography.X509Certificates;
 
 namespace Granary.Conformance.Tests.Tls;
 
-/// <summary>Servers with certificates, and how clients trust them and show their own.</summary>
+/// <summary>Starts servers with certificates, and configures clients to trust them and present their own.</summary>
 internal static class Secured
 {
     private static CancellationToken Stop => TestContext.Current.CancellationToken;
 
-    /// <param name="product">Whose server.</param>
-    /// <param name="authority">Signs its certificate.</param>
-    /// <param name="flags">Its other flags.</param>
-    /// <param name="shown">A certificate that it shows instead.</param>
-    /// <param name="also">A URL on which it listens besides.</param>
+    /// <param name="product">The product to start.</param>
+    /// <param name="authority">The CA that issues the server's certificate.</param>
+    /// <param name="flags">Additional flags.</param>
+    /// <param name="shown">A certificate for the server to present instead.</param>
+    /// <param name="also">An additional listen URL.</param>
     public static async Task<(Server Server, string Address)> Start(
         Product product, Authority authority, string[] flags, (string CertificateFile, string KeyFile)? shown = null, string? also = null)
     {

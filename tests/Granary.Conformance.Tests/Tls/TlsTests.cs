@@ -8,7 +8,7 @@ using Grpc.Net.Client;
 
 namespace Granary.Conformance.Tests.Tls;
 
-/// <summary>Who gets in by TLS, beside etcd, and what a server does when its files change.</summary>
+/// <summary>Which TLS clients are accepted, compared with etcd, and how a server reloads its files.</summary>
 public sealed class TlsTests : IDisposable
 {
     private static readonly TimeSpan Generous = TimeSpan.FromSeconds(30);
@@ -65,7 +65,8 @@ public sealed class TlsTests : IDisposable
         var trusted = new Authority(_directory, "department", _authority);
         var other = new Authority(_directory, "other department", _authority);
 
-        // Of the same name, so that its certificates say that they are the trusted one's; its own has the same issuer and number too.
+        // A forged CA with the trusted CA's name, so its certificates claim the trusted issuer. Its own certificate also has the same
+        // issuer and serial number.
         var elsewhere = Directory.CreateDirectory(Path.Combine(_directory, "forged")).FullName;
         var forger = new Authority(elsewhere, "department", new Authority(elsewhere, "authority"), copied: trusted);
         var clients = new Dictionary<string, (string CertificateFile, string KeyFile)?>
@@ -110,7 +111,7 @@ public sealed class TlsTests : IDisposable
             var (server, address) = await Start(product, ["--client-cert-auth", "--trusted-ca-file", _authority.CertificateFile]);
             await using (server)
             {
-                // etcd knows its gateway's calls by this header alone.
+                // etcd recognizes its gateway's calls only by this header.
                 using var http = Http(address, ann, HttpVersion.Version11);
                 http.DefaultRequestHeaders.Accept.ParseAdd("*/*");
                 var open = await http.PostAsync("/v3/kv/range", new StringContent("{\"key\":\"YQ==\"}"), Stop);
@@ -159,7 +160,7 @@ public sealed class TlsTests : IDisposable
         Assert.True(await watch.ResponseStream.MoveNext(Stop));
         Assert.Equal("CN=first", await Shown(address));
 
-        // As Kubernetes does: the link to a directory of files is exchanged.
+        // Swaps the symbolic link to the directory of files, as Kubernetes does.
         await Put("second", _authority.Issue("second"));
         await Eventually.Holds("the new certificate is shown", async () => await Shown(address) == "CN=second", Generous, Stop);
 

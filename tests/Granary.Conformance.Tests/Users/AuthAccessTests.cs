@@ -6,7 +6,7 @@ using static Granary.Protos.Permission.Types.Type;
 
 namespace Granary.Conformance.Tests.Users;
 
-/// <summary>Ways to get at others' keys, one by one, and what is open when a right goes.</summary>
+/// <summary>Attempts to access other users' keys, and the effect of a revoked permission on open streams.</summary>
 public sealed class AuthAccessTests(AuthPair pair) : AuthTest(pair), IClassFixture<AuthPair>
 {
     private long Lease => (1000 * Start) + 1;
@@ -14,7 +14,7 @@ public sealed class AuthAccessTests(AuthPair pair) : AuthTest(pair), IClassFixtu
     [Fact]
     public async Task No_call_of_any_service_is_answered_without_a_user()
     {
-        // etcd 3.5 answers some of these in words of its own.
+        // etcd 3.5 has different messages for some of these.
         if (!Subject.IsGranary)
         {
             return;
@@ -269,7 +269,7 @@ public sealed class AuthAccessTests(AuthPair pair) : AuthTest(pair), IClassFixtu
         }
     }
 
-    // The first message of the answer, or the status where there is none.
+    // The first response message, or the status if there is none.
     private static async Task<string> FirstAnswer(Server server, string service, string method, IMessage request, Metadata? headers)
     {
         var bytes = Marshallers.Create(value => value, value => value);

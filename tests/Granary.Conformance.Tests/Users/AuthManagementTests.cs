@@ -4,7 +4,7 @@ using static Granary.Protos.Permission.Types.Type;
 
 namespace Granary.Conformance.Tests.Users;
 
-/// <summary>Users, roles, the switch and logging in: every rule and every error asked of both.</summary>
+/// <summary>Every rule and error of users, roles, enabling authentication and logging in, on both servers.</summary>
 public sealed class AuthManagementTests(AuthPair pair) : AuthTest(pair), IClassFixture<AuthPair>
 {
     [Fact]

@@ -5,8 +5,8 @@ using static Granary.Conformance.Tests.Requests;
 namespace Granary.Conformance.Tests.Users;
 
 /// <summary>
-/// Who may do what: random users with random roles make random calls on ranges of every shape, while permissions come and go. Both
-/// servers allow and refuse the same, and what was allowed did the same.
+/// Random users with random roles make random calls on ranges of every shape, while permissions change. Both servers must allow and deny
+/// the same calls, with the same effects.
 /// </summary>
 public abstract class AuthMatrix(AuthPair pair) : AuthTest(pair)
 {
@@ -89,7 +89,7 @@ public abstract class AuthMatrix(AuthPair pair) : AuthTest(pair)
         }
     }
 
-    /// <summary>Other permissions and other members of roles; now and then a key finds its way to a lease.</summary>
+    /// <summary>Changes permissions and role memberships, and occasionally attaches a key to a lease.</summary>
     private async Task ChangeRights()
     {
         for (var i = 0; i < 6; i++)
@@ -97,7 +97,7 @@ public abstract class AuthMatrix(AuthPair pair) : AuthTest(pair)
             var role = $"r{_random.Next(Roles)}";
             var (key, end) = Shape();
 
-            // etcd replaces the kind of a permission only where it is the first one of its key; else it adds another one.
+            // etcd replaces a permission's type only if it is the first permission with that key. Otherwise it adds another.
             await As("root", Revoke(role, key, end));
             await As("root", _random.Next(8) switch
             {
@@ -152,7 +152,7 @@ public abstract class AuthMatrix(AuthPair pair) : AuthTest(pair)
     {
         var (key, end) = Shape();
 
-        // etcd asks of a watch without an end whether its first key may be read, and no more: here it needs all of them.
+        // For an open-ended watch, etcd checks only that the first key may be read. Granary requires all of them.
         return new WatchCreateRequest { Key = Bytes(key), RangeEnd = Bytes(end == "\0" ? "" : end), StartRevision = 0 };
     }
 
@@ -194,8 +194,8 @@ public abstract class AuthMatrix(AuthPair pair) : AuthTest(pair)
     private string Key() => Keys[_random.Next(Keys.Length)];
 
     /// <summary>
-    /// A single key, a range, an empty one, all from a key on, everything. Whether one that ends before it begins is allowed depends in etcd
-    /// on the shape of its tree of permissions.
+    /// A single key, a range, an empty range, all keys from one on, or all keys. Whether etcd allows an inverted range depends on the shape
+    /// of its permission tree.
     /// </summary>
     private (string Key, string End) Shape() => _random.Next(8) switch
     {

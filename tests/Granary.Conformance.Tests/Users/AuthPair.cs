@@ -5,15 +5,15 @@ using Xunit.Sdk;
 
 namespace Granary.Conformance.Tests.Users;
 
-/// <summary>A pair whose users log in quickly, and the tokens that they have got at each of the two.</summary>
+/// <summary>A pair of servers with fast logins, and each user's tokens for both.</summary>
 public class AuthPair() : Pair("--bcrypt-cost=4")
 {
     public const string RootPassword = "root's";
 
-    // By user; a name that is not here is sent as it is, a token that nobody gave.
+    // The tokens by user. A name that is not listed is sent verbatim, as an invalid token.
     private readonly Dictionary<string, (string Etcd, string Subject)> _tokens = [];
 
-    /// <summary>The same request to both, by a user who has logged in, or by nobody.</summary>
+    /// <summary>Sends the same request to both servers, as a logged-in user or anonymously.</summary>
     internal async Task<(Answer Etcd, Answer Subject)> AskAs(string? user, IMessage request, CancellationToken cancellationToken)
     {
         var (etcd, subject) = user is null ? (null, null)
@@ -24,7 +24,7 @@ public class AuthPair() : Pair("--bcrypt-cost=4")
         return (await ofEtcd, await ofSubject);
     }
 
-    /// <summary>Logs a user in at both; both say the same but for the token.</summary>
+    /// <summary>Logs a user in on both servers. The responses must match except for the token.</summary>
     internal async Task<Answer> LogIn(string user, string password, CancellationToken cancellationToken)
     {
         var request = new AuthenticateRequest { Name = user, Password = password };
@@ -48,7 +48,7 @@ public class AuthPair() : Pair("--bcrypt-cost=4")
     /// <summary>Turns authentication off and removes all users and roles.</summary>
     internal async Task Clear(CancellationToken cancellationToken)
     {
-        // What is there to be removed depends on the test before.
+        // The calls that follow depend on the previous test.
         CallNotes.LeaveOut();
         foreach (var server in (Server[])[Etcd, Subject])
         {
@@ -63,7 +63,7 @@ public class AuthPair() : Pair("--bcrypt-cost=4")
             }
             catch (RpcException exception) when (exception.StatusCode == StatusCode.FailedPrecondition)
             {
-                // It is off.
+                // Authentication is already disabled.
             }
 
             foreach (var user in (await auth.UserListAsync(new AuthUserListRequest(), cancellationToken: cancellationToken)).Users)

@@ -4,7 +4,7 @@ using static Granary.Conformance.Tests.Requests;
 
 namespace Granary.Conformance.Tests.Users;
 
-/// <summary>A test that begins without users, and speaks to both as one of those that it makes.</summary>
+/// <summary>A test that starts without users, and calls both servers as the users that it creates.</summary>
 public abstract class AuthTest(AuthPair pair) : ConformanceTest(pair)
 {
     private readonly List<string> _said = [];
@@ -15,7 +15,9 @@ public abstract class AuthTest(AuthPair pair) : ConformanceTest(pair)
         await base.InitializeAsync();
     }
 
-    /// <summary>The same request to both as a user: null for nobody, a name that nobody has logged in with for a token that nobody has.</summary>
+    /// <summary>
+    /// Sends the same request to both servers as a user. Null is anonymous, and a name that has not logged in sends an invalid token.
+    /// </summary>
     internal async Task<Answer> As(string? user, IMessage request)
     {
         var (etcd, subject) = await pair.AskAs(user, request, Cancellation);
@@ -26,10 +28,10 @@ public abstract class AuthTest(AuthPair pair) : ConformanceTest(pair)
                 $"{string.Join('\n', _said.TakeLast(60))}\netcd:    {etcd}\nsubject: {subject}{pair.LastWords()}\n{await RightsOf(user)}");
     }
 
-    /// <summary>The same request to both, whose answers may differ.</summary>
+    /// <summary>Sends the same request to both servers, whose responses may differ.</summary>
     internal Task<(Answer Etcd, Answer Subject)> AskAs(string? user, IMessage request) => pair.AskAs(user, request, Cancellation);
 
-    // For the one who has to find out why the answers differ.
+    // A user's permissions, for diagnosing a mismatch.
     private async Task<string> RightsOf(string? user)
     {
         var (_, subject) = await pair.AskAs("root", new AuthUserGetRequest { Name = user ?? "" }, Cancellation);
@@ -42,7 +44,7 @@ public abstract class AuthTest(AuthPair pair) : ConformanceTest(pair)
         return string.Join('\n', rights);
     }
 
-    /// <summary>As root, and it succeeds.</summary>
+    /// <summary>Sends requests as root, and expects success.</summary>
     internal async Task Root(params IMessage[] requests)
     {
         foreach (var request in requests)
@@ -58,7 +60,7 @@ public abstract class AuthTest(AuthPair pair) : ConformanceTest(pair)
         return await pair.LogIn(user, password, Cancellation);
     }
 
-    /// <summary>Makes the user and the role root, turns authentication on and logs in.</summary>
+    /// <summary>Creates the root user and role, enables authentication and logs in.</summary>
     internal async Task Enable()
     {
         foreach (var request in (IMessage[])

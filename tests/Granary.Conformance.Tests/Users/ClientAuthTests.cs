@@ -3,10 +3,10 @@ using Grpc.Core;
 
 namespace Granary.Conformance.Tests.Users;
 
-/// <summary>Clients as they are, with passwords and tokens: dotnet-etcd by gRPC, Debian's python3-etcd3gw by the gateway.</summary>
+/// <summary>Unmodified clients with passwords and tokens: dotnet-etcd over gRPC, and Debian's python3-etcd3gw over the gateway.</summary>
 public sealed class ClientAuthTests(AuthPair pair) : AuthTest(pair), IClassFixture<AuthPair>
 {
-    // etcd3gw knows nothing of users: its session carries the header, as its users have it do.
+    // etcd3gw has no support for users, so the header is set on its session, as its users do.
     private const string Session = """
         import json, sys, threading
         from etcd3gw.client import Etcd3Client

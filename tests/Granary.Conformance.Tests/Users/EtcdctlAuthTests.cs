@@ -1,6 +1,6 @@
 namespace Granary.Conformance.Tests.Users;
 
-/// <summary>etcdctl's commands for users, roles and the switch, as a person uses them: the same on the screen of both.</summary>
+/// <summary>etcdctl's user, role and auth commands print the same output for both servers.</summary>
 public sealed class EtcdctlAuthTests(AuthPair pair) : AuthTest(pair), IClassFixture<AuthPair>
 {
     private static readonly string[] AsRoot = ["--user", $"root:{AuthPair.RootPassword}"];
@@ -86,7 +86,7 @@ public sealed class EtcdctlAuthTests(AuthPair pair) : AuthTest(pair), IClassFixt
         Assert.Equal(await etcd, await subject);
     }
 
-    // etcdctl's own warnings, which come before its error, have addresses and times; answers have ids.
+    // etcdctl's warnings, which precede its error, contain addresses and times. Responses contain IDs.
     private static async Task<string> Output(Server server, string input, string[] arguments)
     {
         var run = await Tool.End(Tool.StartEtcdctl(server, arguments), Cancellation, input);

@@ -3,7 +3,7 @@ using System.Text.Json;
 
 namespace Granary.Conformance.Tests.Users;
 
-/// <summary>Who is who through the gateway: by the header Authorization, and by nothing else that a header may say.</summary>
+/// <summary>The gateway identifies a caller by the Authorization header, and by nothing else that a header may claim.</summary>
 public sealed class GatewayAuthTests(AuthPair pair) : AuthTest(pair), IClassFixture<AuthPair>
 {
     private const string Mine = """{"key":"bWluZQ=="}""";
@@ -41,7 +41,7 @@ public sealed class GatewayAuthTests(AuthPair pair) : AuthTest(pair), IClassFixt
                 }
             }
 
-            // Of two tokens the one in the metadata of that name counts.
+            // If there are two tokens, the one in the token metadata wins.
             using var both = new HttpRequestMessage(HttpMethod.Post, "/v3/auth/user/list") { Content = new StringContent("{}", Encoding.UTF8, "application/json") };
             both.Headers.TryAddWithoutValidation("Authorization", rootToken);
             both.Headers.TryAddWithoutValidation("Grpc-Metadata-Token", token);

@@ -14,7 +14,7 @@ using static Granary.Protos.Permission.Types.Type;
 
 namespace Granary.Conformance.Tests.Users;
 
-/// <summary>JSON web tokens beside etcd: each takes the other's, and none takes what nobody with the key has signed.</summary>
+/// <summary>Granary and etcd accept each other's JSON web tokens, and neither accepts a token that was not signed with the key.</summary>
 [Trait(Tier.Name, Tier.Native)]
 public sealed class JwtTests : IDisposable
 {
@@ -77,7 +77,7 @@ public sealed class JwtTests : IDisposable
         var (publicKey, privateKey) = Keys(method, "keys");
         var (_, otherKey) = Keys(method, "other");
 
-        // etcd's manual has EdDSA, and etcd refuses it.
+        // etcd's manual lists EdDSA, but etcd rejects it.
         await using var server = await Started(method == "EdDSA" ? Product.Granary : Subject.Product, Flags(method, publicKey, privateKey));
         var token = await Token(server, "ann");
         var parts = token.Split('.');
@@ -230,7 +230,7 @@ public sealed class JwtTests : IDisposable
         _ => ECCurve.NamedCurves.nistP256,
     };
 
-    // A token made here, byte by byte.
+    // Builds and signs a token without a library.
     private static string Signed(string method, string keyFile, string claims, string? alg = null, bool refuseOwn = false)
     {
         var signed = $"{Encoded($$"""{"alg":"{{alg ?? method}}","typ":"JWT"}""")}.{Encoded(claims)}";

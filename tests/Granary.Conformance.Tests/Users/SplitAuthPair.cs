@@ -1,6 +1,6 @@
 namespace Granary.Conformance.Tests.Users;
 
-/// <summary>As <see cref="AuthPair"/>, and Granary's keyspace has several ranges: writes across them go another way.</summary>
+/// <summary>Like <see cref="AuthPair"/>, but Granary's keyspace has several ranges, so writes across them take a different path.</summary>
 public sealed class SplitAuthPair : AuthPair
 {
     protected override string[] OfGranary => ["--initial-range-splits=ab,c"];
