@@ -8,13 +8,13 @@ using Granary.Storage.Stores.Memory;
 
 namespace Granary.Grains.Tests;
 
-/// <summary>A replica and the model, written to alike, as a log would.</summary>
+/// <summary>A replica and the model, which receive the same writes, as from a log.</summary>
 internal sealed class ReplicatedModel : IDisposable
 {
     private readonly AppliedLog _log;
     private readonly int _listedDeletions;
 
-    /// <param name="listedDeletions">A deletion of more keys is one of many, which the store gets to bit by bit.</param>
+    /// <param name="listedDeletions">A deletion of more keys than this is a bulk deletion, which the store applies incrementally.</param>
     public ReplicatedModel(int listedDeletions = int.MaxValue - 1)
     {
         Replica.Feed.Follow(next: 1);
@@ -22,7 +22,7 @@ internal sealed class ReplicatedModel : IDisposable
         _listedDeletions = listedDeletions;
     }
 
-    // A feed of next to nothing, so that those who lag read from the store.
+    // A tiny feed, so that lagging subscribers read from the store.
     public Replica Replica { get; } = new(new MemoryStore(), feedBytes: 2048);
 
     public ModelStore Model { get; } = new();
@@ -44,7 +44,7 @@ internal sealed class ReplicatedModel : IDisposable
         _log.Apply(evaluation);
     }
 
-    /// <summary>Goes on with the deletion that is on its way into the store, if there is one.</summary>
+    /// <summary>Continues applying the unfinished bulk deletion, if there is one.</summary>
     public void ApplyDeferred(int maxChanges)
     {
         if (Replica.HasDeferred)

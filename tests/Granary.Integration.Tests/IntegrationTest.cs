@@ -1,9 +1,9 @@
 namespace Granary.Integration.Tests;
 
-/// <summary>What the tests of others' programs share.</summary>
+/// <summary>The base of the tests of third-party programs.</summary>
 public abstract class IntegrationTest
 {
-    /// <summary>For whatever comes by itself.</summary>
+    /// <summary>The timeout for conditions that eventually hold.</summary>
     public static TimeSpan Generous { get; } = TimeSpan.FromSeconds(180);
 
     private protected static CancellationToken Stop => TestContext.Current.CancellationToken;

@@ -26,7 +26,7 @@ public sealed class BatchEvaluationTests
                     var expected = Outcome.Of(() => model.Write(request));
                     if (answers[j] != expected && RandomRequests.NamesRevision(request, first, model.Revision))
                     {
-                        // Nobody can know that revision yet, so within the batch it is still in the future.
+                        // No client can know that revision yet, so within the batch it is still in the future.
                         Assert.Equal(Errors.EtcdError.FutureRevision.Text, answers[j]);
                         return;
                     }
@@ -122,7 +122,7 @@ public sealed class BatchEvaluationTests
     public void A_batch_that_the_log_puts_further_behind_answers_as_if_it_had_been_decided_there() =>
         Gen.Select(RandomRequests.Write.Array[1, 4], RandomRequests.Write.Array[1, 5], Gen.Int[1, 5]).Sample((past, batch, others) =>
         {
-            // Others write a key outside of what requests can name by their key, so only revisions can tell the difference.
+            // Other writers change a key that no request can name, so only revisions reveal the difference.
             batch = [.. batch.Where(request => !ReadsBeyond(request))];
             var model = new ModelStore();
             foreach (var request in past)

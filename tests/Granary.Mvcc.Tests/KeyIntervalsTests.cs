@@ -11,7 +11,7 @@ public sealed class KeyIntervalsTests
     private static readonly Gen<ByteString> Key =
         Gen.Int[0, 3].Select(i => (byte)(i == 3 ? 255 : i)).Array[1, 2].Select(bytes => ByteString.CopyFrom(bytes));
 
-    // Every key of one to three of those bytes: more than the ranges' ends, so that there is one between any two of them.
+    // Every key of one to three of those bytes. They are longer than the ranges' ends, so there is a key between any two ends.
     private static readonly ByteString[] Keys = AllKeys();
 
     private static readonly Gen<KeyRange> Range = Gen.Frequency(
@@ -30,7 +30,7 @@ public sealed class KeyIntervalsTests
                 return;
             }
 
-            // Beyond the last of these keys is an endless number of others: only a permission without an end has them.
+            // Infinitely many keys follow the last of these, and only an open-ended permission covers them.
             var allowed = Keys.Where(asked.Contains).All(key => permissions.Any(permission => permission.Contains(key)))
                 && (!asked.IsOpenEnded || permissions.Any(permission => permission.IsOpenEnded));
             Assert.Equal(allowed, intervals.Contains(asked));

@@ -5,7 +5,7 @@ using Granary.Protos;
 
 namespace Granary.Mvcc.Tests;
 
-/// <summary>What is refused for its shape though etcd takes it.</summary>
+/// <summary>Malformed requests that Granary rejects although etcd accepts them.</summary>
 public sealed class RequestChecksTests
 {
     private const int DeepestTxn = 40;

@@ -24,7 +24,7 @@ public sealed class TxnKeyOverlapTests
             txn => Assert.Equal(Puts(txn.Success) is null || Puts(txn.Failure) is null ? EtcdError.DuplicateKey : null, RequestChecks.Check(txn, MaxOps)),
             iter: 20_000);
 
-    // What a client sends at once, before it is known who it is.
+    // A client can send this in one request, before it is authenticated.
     [Fact]
     public void Many_deletions_beside_many_puts_are_soon_looked_through()
     {
@@ -37,7 +37,7 @@ public sealed class TxnKeyOverlapTests
             puts.Success.Add(new RequestOp { RequestPut = new PutRequest { Key = ByteString.CopyFrom((byte)(i >> 16), (byte)(i >> 8), (byte)i) } });
         }
 
-        // Each level hands all of it on to the next one.
+        // Each nesting level passes all its operations on to the next.
         for (var depth = 0; depth < 10; depth++)
         {
             deletes = new TxnRequest { Success = { new RequestOp { RequestTxn = deletes }, new RequestOp { RequestDeleteRange = new DeleteRangeRequest { Key = ByteString.CopyFrom(0xfe, (byte)depth) } } } };
@@ -54,7 +54,9 @@ public sealed class TxnKeyOverlapTests
         return Gen.Select(op.List[0, 3], op.List[0, 2], static (success, failure) => new TxnRequest { Success = { success }, Failure = { failure } });
     }
 
-    /// <summary>What a branch puts and deletes, by any way through it; null if it puts a key twice, or puts and deletes it.</summary>
+    /// <summary>
+    /// The keys that a branch puts and deletes on any path through it; null if it puts a key twice, or puts and deletes it.
+    /// </summary>
     private static (List<ByteString> Puts, List<KeyRange> Deletes)? Puts(IEnumerable<RequestOp> branch)
     {
         var puts = new List<ByteString>();

@@ -9,7 +9,9 @@ using Orleans.Hosting;
 
 namespace Granary.Orleans.Tests;
 
-/// <summary>An Orleans cluster that has its silos, states, reminders, directory and leases in the store, as an application makes it.</summary>
+/// <summary>
+/// An Orleans cluster, configured as an application would, with its membership, grain state, reminders, directory and leases in the store.
+/// </summary>
 public sealed class ClusterTests(BothServers servers)
 {
     private const int Queues = 8;
@@ -44,7 +46,7 @@ public sealed class ClusterTests(BothServers servers)
                 Generous,
                 Stop);
 
-            // The one that goes is known to be gone at once, and the others carry its grains.
+            // The other silos learn immediately that this one has stopped, and take over its grains.
             await second.StopAsync(Stop);
             for (var number = 0; number < count; number++)
             {
@@ -75,7 +77,7 @@ public sealed class ClusterTests(BothServers servers)
     [InlineData(Product.Granary)]
     public async Task A_silo_is_known_to_another_one_by_the_watch(Product product)
     {
-        // Nobody gossips, and nobody asks for an hour.
+        // Gossip is disabled, and the table is refreshed only once an hour.
         var clusterId = Guid.NewGuid().ToString("N");
         using var first = await Silo(product, clusterId, "first", options => options.TableRefreshTimeout = TimeSpan.FromHours(1), gossips: false);
         using var second = await Silo(product, clusterId, "second", options => options.TableRefreshTimeout = TimeSpan.FromHours(1), gossips: false);
@@ -131,7 +133,7 @@ public sealed class ClusterTests(BothServers servers)
         using var first = await Silo(product, clusterId, "first");
         await Eventually.Holds("one silo has all queues", async () => await Tokens() is { Count: Queues }, Generous, Stop);
 
-        // One that is lost is taken again, and the others are kept.
+        // A lost lease is acquired again, and the others are kept.
         var kept = (await Tokens())[1..];
         await store.RevokeLeaseAsync(long.Parse((await Tokens())[0], NumberStyles.HexNumber, CultureInfo.InvariantCulture), Stop);
         await Eventually.Holds("it has all again", async () => await Tokens() is { Count: Queues } now && kept.All(now.Contains), Generous, Stop);
@@ -170,7 +172,7 @@ public sealed class ClusterTests(BothServers servers)
             Generous,
             Stop);
 
-        // Orleans has grains of its own there too.
+        // The directory also contains Orleans' own grains.
         var entries = (await store.RangeAsync(KeyRange.Prefix($"orleans/{clusterId}/directory/default/grains/counter"), cancellationToken: Stop)).KeyValues;
         Assert.Equal(silos.Count, entries.Count);
         var secondPort = second.Services.GetRequiredService<global::Orleans.Runtime.ILocalSiloDetails>().SiloAddress.Endpoint.Port;
@@ -207,7 +209,7 @@ public sealed class ClusterTests(BothServers servers)
         using var silo = builder.Build();
         await silo.StartAsync(Stop);
 
-        // This client has no registration of Granary's.
+        // This Orleans client registers nothing from Granary.
         builder = Host.CreateApplicationBuilder();
         builder.Logging.ClearProviders();
         using var client = builder.UseOrleansClient(orleans => orleans.UseLocalhostClustering(gateway, clusterId, clusterId)).Build();

@@ -10,7 +10,7 @@ using StackExchange.Redis;
 
 namespace Granary.Orleans.Tests;
 
-/// <summary>The stores whose Orleans providers are held side by side, each with one silo that keeps all it has in it.</summary>
+/// <summary>The stores whose Orleans providers are compared, each with one silo that keeps all its data there.</summary>
 public sealed class ComparedStores : IAsyncLifetime
 {
     private const string Compared = "compared";
@@ -20,16 +20,16 @@ public sealed class ComparedStores : IAsyncLifetime
     private RedisServer? _redis;
     private PostgresServer? _postgres;
 
-    /// <summary>What keeps it.</summary>
+    /// <summary>The backing store.</summary>
     public enum Kind
     {
-        /// <summary>Granary, by Granary.Orleans.</summary>
+        /// <summary>Granary, with Granary.Orleans.</summary>
         Granary,
 
-        /// <summary>Redis, by Orleans' own providers.</summary>
+        /// <summary>Redis, with Orleans' own providers.</summary>
         Redis,
 
-        /// <summary>PostgreSQL, by Orleans' own ADO.NET providers.</summary>
+        /// <summary>PostgreSQL, with Orleans' own ADO.NET providers.</summary>
         AdoNet,
     }
 
@@ -66,16 +66,16 @@ public sealed class ComparedStores : IAsyncLifetime
 
     public IReminderTable Reminders(Kind kind) => _silos[kind].Services.GetRequiredService<IReminderTable>();
 
-    /// <summary>The table of silos of a cluster that has none yet.</summary>
+    /// <summary>The membership table of a cluster that has no silos yet.</summary>
     public async Task<IMembershipTable> NewMembership(Kind kind)
     {
-        // Never started: it would enter itself. It lasts as long as its table.
+        // The silo is never started, or it would add itself to the table. It lives as long as the table.
         var table = Silo(kind, Guid.NewGuid().ToString("N")).Services.GetRequiredService<IMembershipTable>();
         await table.InitializeMembershipTableAsync(tryInitTableVersion: true, CancellationToken.None);
         return table;
     }
 
-    /// <summary>Kills what keeps it, and starts it again.</summary>
+    /// <summary>Kills the backing store, and restarts it.</summary>
     public async Task Restart(Kind kind, CancellationToken cancellationToken)
     {
         switch (kind)

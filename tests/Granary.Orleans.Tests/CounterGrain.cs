@@ -3,7 +3,7 @@ using Orleans.Runtime;
 
 namespace Granary.Orleans.Tests;
 
-/// <summary>Counts, and knows who carries it.</summary>
+/// <summary>A counter that reports which silo hosts it.</summary>
 public interface ICounterGrain : IGrainWithStringKey
 {
     Task<int> Add(int number);

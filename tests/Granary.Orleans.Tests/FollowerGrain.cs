@@ -3,7 +3,9 @@ using Orleans.Runtime;
 
 namespace Granary.Orleans.Tests;
 
-/// <summary>Notes what it is told of the prefixes that it follows, as <c>revision keys</c>, and goes on where it was.</summary>
+/// <summary>
+/// Records the updates of the prefixes that it subscribes to, as <c>revision keys</c>, and resumes from its last revision.
+/// </summary>
 public sealed class FollowerGrain([PersistentState("followed")] IPersistentState<FollowerGrain.Followed> followed) : Grain, IFollowerGrain
 {
     private int _refusals;

@@ -7,7 +7,9 @@ using Orleans.Runtime;
 
 namespace Granary.Orleans.Tests;
 
-/// <summary>What Orleans asks of a grain directory: a grain is at one place, and only who knows that place takes it away.</summary>
+/// <summary>
+/// Orleans' contract for a grain directory: a grain has one address, and only a caller that knows that address can unregister it.
+/// </summary>
 public sealed class GrainDirectoryTests(BothServers servers)
 {
     private static readonly GrainId Grain = GrainId.Create("test", "grain/with/slashes");

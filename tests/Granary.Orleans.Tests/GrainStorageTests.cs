@@ -10,7 +10,9 @@ using Orleans.Storage;
 
 namespace Granary.Orleans.Tests;
 
-/// <summary>What Orleans asks of a storage: a state is read as it was written, and nobody overwrites what they have not seen.</summary>
+/// <summary>
+/// Orleans' contract for grain storage: a state is read as it was written, and a writer cannot overwrite a state that it has not seen.
+/// </summary>
 public sealed class GrainStorageTests(BothServers servers)
 {
     private const int PieceBytes = 100_000;
@@ -95,7 +97,7 @@ public sealed class GrainStorageTests(BothServers servers)
         await storage.ReadStateAsync("s", Grain, last);
         Assert.Equal(Writers * Writes, BitConverter.ToInt32(last.State!.Bytes));
 
-        // Nothing stays of those that were too late: the state's key, and besides it the one that says where its pieces are, and those.
+        // The losing writers leave nothing. Only the state's key, the key that locates its chunks, and the chunks remain.
         var pieces = (Serializer.Serialize(last.State).ToMemory().Length + PieceBytes - 1) / PieceBytes;
         Assert.Equal(pieces == 1 ? 1 : pieces + 2, (await Keys(client)).Count);
     }
@@ -131,7 +133,7 @@ public sealed class GrainStorageTests(BothServers servers)
     [InlineData(Product.Granary)]
     public async Task The_largest_state_that_is_kept_by_default_is_kept_and_replaced(Product product)
     {
-        // All of it is one record of the server's log.
+        // The whole state is one record in the server's log.
         var options = new GranaryClientOptions { CallTimeout = TimeSpan.FromMinutes(2) };
         options.Endpoints.Add(servers.Of(product).Address);
         await using var client = new GranaryClient(options);

@@ -8,7 +8,7 @@ using Orleans.Runtime;
 
 namespace Granary.Orleans.Tests;
 
-/// <summary>A grain is told of every change below a prefix once, in its turns, whatever becomes of it and of the server.</summary>
+/// <summary>A grain receives every change under a prefix once, on its own scheduler, across deactivations and server failures.</summary>
 public sealed class GranaryStreamTests(BothServers servers)
 {
     private static readonly TimeSpan Generous = TimeSpan.FromSeconds(60);
@@ -126,7 +126,7 @@ public sealed class GranaryStreamTests(BothServers servers)
         var idle = grains.GetGrain<ICounterGrain>("idle");
         await idle.Value();
 
-        // Who was called last goes last.
+        // The grain that was called last is deactivated last.
         var management = grains.GetGrain<IManagementGrain>(0);
         await Eventually.Holds("an idle grain is put away", async () => !await IsActive(idle), Generous, Stop);
         Assert.True(await IsActive(follower));

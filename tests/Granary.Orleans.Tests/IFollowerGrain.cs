@@ -6,7 +6,7 @@ public interface IFollowerGrain : IGrainWithStringKey
 {
     Task Follow(string prefix, long fromRevision);
 
-    /// <summary>Takes nothing until it has refused so many times.</summary>
+    /// <summary>Rejects this many deliveries before it accepts any.</summary>
     Task Refuse(int times);
 
     /// <summary>A call that lasts until <see cref="IPausedGrain.Resume"/>.</summary>

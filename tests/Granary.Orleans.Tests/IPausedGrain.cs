@@ -2,7 +2,7 @@ using Orleans;
 
 namespace Granary.Orleans.Tests;
 
-/// <summary>Waits until somebody says so.</summary>
+/// <summary>Waits until it is resumed.</summary>
 public interface IPausedGrain : IGrainWithStringKey
 {
     Task Wait();

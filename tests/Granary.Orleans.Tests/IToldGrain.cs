@@ -4,9 +4,12 @@ namespace Granary.Orleans.Tests;
 
 public interface IToldGrain : IGranarySubscriber
 {
-    /// <summary>What it was told, as <c>revision key</c>, with <c>now</c> before it where changes may have been missed, <c>-</c> before what was deleted.</summary>
+    /// <summary>
+    /// The received changes, as <c>revision key</c>. The prefix <c>now</c> means that changes may have been missed, and <c>-</c> marks a
+    /// deletion.
+    /// </summary>
     Task<List<string>> Notes();
 
-    /// <summary>Takes nothing until it has refused so many times.</summary>
+    /// <summary>Rejects this many deliveries before it accepts any.</summary>
     Task Refuse(int times);
 }

@@ -10,7 +10,7 @@ using Orleans.Metadata;
 
 namespace Granary.Orleans.Tests;
 
-/// <summary>A grain that nobody has called is told of what changes at the keys that name it, whatever becomes of silos.</summary>
+/// <summary>A grain that was never called is notified of changes to its keys, across silo failures.</summary>
 public sealed class ImplicitSubscriptionTests(BothServers servers)
 {
     private static readonly TimeSpan Generous = TimeSpan.FromSeconds(90);
@@ -102,7 +102,7 @@ public sealed class ImplicitSubscriptionTests(BothServers servers)
         await client.PutAsync(Key("/b"), "1", cancellationToken: Stop);
         await client.DeleteAsync(Key("/b"), cancellationToken: Stop);
 
-        // More than one call tells of, in another order than that of their keys.
+        // More changes than one delivery holds, in an order other than key order.
         var now = 0L;
         var expected = new List<string>();
         for (var i = 1300; i > 0; i--)
@@ -145,7 +145,7 @@ public sealed class ImplicitSubscriptionTests(BothServers servers)
 
     private IToldGrain Grain(IHost silo, string? name = null) => silo.Services.GetRequiredService<IGrainFactory>().GetGrain<IToldGrain>(name ?? _name);
 
-    // From then on whatever changes is told.
+    // Waits until the subscription is active, after which every change is delivered.
     private Task IsFollowed(GranaryClient client) => Eventually.Holds(
         "it is noted from where on",
         async () => (await client.RangeAsync(KeyRange.Prefix(ImplicitSubscription.Places(_service)), cancellationToken: Stop)).Count == 1,
@@ -182,7 +182,7 @@ public sealed class ImplicitSubscriptionTests(BothServers servers)
     [ImplicitGranarySubscription("orleans/s/subscriptions/x")]
     private sealed class OfPlaces : Subscriber;
 
-    // No grain: Orleans is not to know of it.
+    // Not a grain, so that Orleans does not discover it.
     private abstract class Subscriber : IGranarySubscriber
     {
         public Task OnChangesAsync(GranaryChanges changes) => Task.CompletedTask;

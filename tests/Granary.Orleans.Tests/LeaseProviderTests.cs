@@ -5,7 +5,7 @@ using Orleans.LeaseProviders;
 
 namespace Granary.Orleans.Tests;
 
-/// <summary>What Orleans asks of leases: one has each, until it is released or not renewed in time.</summary>
+/// <summary>Orleans' contract for leases: each has one holder, until it is released or expires.</summary>
 public sealed class LeaseProviderTests(BothServers servers)
 {
     private const string Category = "queues/of a provider";

@@ -7,7 +7,10 @@ using Orleans.Runtime;
 
 namespace Granary.Orleans.Tests;
 
-/// <summary>What Orleans asks of a table of silos: a row changes with the version of all, by one of those who want it, and by nobody who is late.</summary>
+/// <summary>
+/// Orleans' contract for a membership table: a row changes together with the table's version, one of several concurrent writers wins, and a
+/// stale writer fails.
+/// </summary>
 public sealed class MembershipTableTests(BothServers servers)
 {
     private static CancellationToken Stop => TestContext.Current.CancellationToken;
@@ -52,7 +55,7 @@ public sealed class MembershipTableTests(BothServers servers)
         entry.AddSuspector(Entry(7).SiloAddress, new DateTime(2026, 11, 30, 8, 0, 0, DateTimeKind.Utc));
         Assert.True(await table.UpdateRow(entry, etag, first.Version.Next()));
 
-        // By the old version, and by the old row.
+        // Fails with a stale table version, and with a stale row.
         Assert.False(await table.UpdateRow(entry, etag, first.Version.Next()));
         var second = await table.ReadAll();
         Assert.False(await table.UpdateRow(entry, etag, second.Version.Next()));
@@ -136,7 +139,7 @@ public sealed class MembershipTableTests(BothServers servers)
         await using var client = new GranaryClient(options);
         var table = await NewTable(client);
 
-        // This is what Orleans repeats.
+        // Orleans retries on this exception.
         await Assert.ThrowsAsync<GranaryException>(table.ReadAll);
     }
 

@@ -6,8 +6,8 @@ using static Granary.Orleans.Tests.ComparedStores;
 namespace Granary.Orleans.Tests;
 
 /// <summary>
-/// What a grain and a silo can rely on is the same by whichever provider: the same steps, with Granary's, with Orleans' own for Redis, and with
-/// its own for ADO.NET. What only ours promise is asked of them alone, in the other tests.
+/// Runs the same steps against Granary's providers and Orleans' own for Redis and ADO.NET, which must give the same guarantees. Other tests
+/// cover the guarantees that only Granary's providers give.
 /// </summary>
 [Trait(Tier.Name, Tier.Full)]
 public sealed class ProviderComparisonTests(ComparedStores stores) : IClassFixture<ComparedStores>
@@ -87,11 +87,11 @@ public sealed class ProviderComparisonTests(ComparedStores stores) : IClassFixtu
                 }
                 catch (InconsistentStateException)
                 {
-                    // Somebody was faster.
+                    // Another writer won.
                 }
                 catch (Exception) when (!Stop.IsCancellationRequested)
                 {
-                    // It is away, and may have written before it went.
+                    // The store is down, and may have applied the write before it stopped.
                     Interlocked.Increment(ref unknown);
                     await Task.Delay(20, Stop);
                 }

@@ -3,7 +3,7 @@ using Orleans.Runtime;
 
 namespace Granary.Orleans.Tests;
 
-/// <summary>Counts how often it was reminded, also when it was asleep.</summary>
+/// <summary>Counts its reminders, including those that fire while it is deactivated.</summary>
 public interface IRemindedGrain : IGrainWithStringKey
 {
     Task Begin(TimeSpan period);

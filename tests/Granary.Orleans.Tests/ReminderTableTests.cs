@@ -6,7 +6,9 @@ using Orleans.Runtime;
 
 namespace Granary.Orleans.Tests;
 
-/// <summary>What Orleans asks of a table of reminders: each silo finds those of its range of hashes, and nobody removes what was changed since.</summary>
+/// <summary>
+/// Orleans' contract for a reminder table: each silo finds the reminders of its hash range, and a stale ETag cannot remove one.
+/// </summary>
 public sealed class ReminderTableTests(BothServers servers)
 {
     private readonly string _service = Guid.NewGuid().ToString("N");
@@ -74,7 +76,7 @@ public sealed class ReminderTableTests(BothServers servers)
         await Task.WhenAll(grains.Select(grain => table.UpsertRow(Reminder(grain, "only"), Stop)));
         var hashes = grains.Select(static grain => grain.GetUniformHashCode()).Order().ToList();
 
-        // Where a range begins or ends exactly at one, or right beside it, and at the ends of the ring.
+        // Range bounds exactly at a reminder's hash, next to it, and at the ends of the ring.
         uint[] bounds = [0, uint.MaxValue, hashes[0], hashes[0] - 1, hashes[40], hashes[40] + 1, hashes[60], hashes[60] - 1, hashes[99], hashes[99] + 1];
         foreach (var begin in bounds)
         {

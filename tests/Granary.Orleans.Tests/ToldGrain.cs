@@ -3,7 +3,7 @@ using Orleans.Runtime;
 
 namespace Granary.Orleans.Tests;
 
-/// <summary>Notes what it is told of its keys, though nobody calls it.</summary>
+/// <summary>Records the changes to its keys, without ever being called.</summary>
 [ImplicitGranarySubscription(Prefix)]
 public sealed class ToldGrain([PersistentState("told")] IPersistentState<ToldGrain.Told> told) : Grain, IToldGrain
 {

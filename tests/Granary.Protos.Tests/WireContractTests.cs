@@ -1,6 +1,8 @@
 namespace Granary.Protos.Tests;
 
-/// <summary>Our .proto files are written from a table; here they meet descriptors that somebody else compiled from etcd's own.</summary>
+/// <summary>
+/// Compares our .proto files, which were written from a table, with descriptors that a third party compiled from etcd's own.
+/// </summary>
 public sealed class WireContractTests
 {
     private static readonly string[] OnlyOurs =
@@ -22,7 +24,7 @@ public sealed class WireContractTests
         "field etcdserverpb.RangeStreamResponse.range_response = 1: present-or-not etcdserverpb.RangeResponse",
     ];
 
-    // Nothing: a superset is what we promise.
+    // Empty, because Granary's API must be a superset.
     private static readonly string[] OnlyTheirs = [];
 
     private static readonly SortedSet<string> Ours = WireContract.Of(typeof(RangeRequest).Assembly);

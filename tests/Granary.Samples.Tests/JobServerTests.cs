@@ -17,7 +17,7 @@ public sealed class JobServerTests : SampleTest
             await using var client = new GranaryClient(address);
             await Eventually.Holds("grains are told from now on", () => AreToldFromNowOn(client), Generous, Stop);
 
-            // Another writer is at work when the server is killed.
+            // Another writer is active when the server is killed.
             var killed = 0;
             var others = Task.Run(async () =>
             {
@@ -90,7 +90,7 @@ public sealed class JobServerTests : SampleTest
                 await Does(client, $"{i}");
                 if (i is 10 or 20)
                 {
-                    // Which one, does not matter: it leads, or tells the grains, or neither.
+                    // Any member will do: it may be the leader, run the grain that delivers changes, or neither.
                     await samples[i / 10].Kill(Stop);
                 }
             }
@@ -108,7 +108,7 @@ public sealed class JobServerTests : SampleTest
         }
     }
 
-    // From when it is noted how far they were told.
+    // Whether the subscription has stored its first checkpoint.
     private static Task<bool> AreToldFromNowOn(GranaryClient client) => IsAnswered(async () =>
     {
         var noted = await client.RangeAsync(KeyRange.Prefix("orleans/"), new RangeOptions { KeysOnly = true }, Stop);
@@ -118,7 +118,7 @@ public sealed class JobServerTests : SampleTest
     private static Task Does(GranaryClient client, string job) => Eventually.Holds(
         $"job {job} is done", () => IsAnswered(async () => await client.GetAsync("done/" + job, Stop) is not null), Generous, Stop);
 
-    // Whose answer is lost may be taken, or even done.
+    // A job whose response was lost may already be stored, or even processed.
     private static Task Takes(GranaryClient client, string job) => Eventually.Holds(
         $"job {job} is taken",
         () => IsAnswered(async () =>
@@ -132,7 +132,7 @@ public sealed class JobServerTests : SampleTest
         Generous,
         Stop);
 
-    // A server that is killed answers nothing, and is asked again.
+    // A killed server does not respond, so the call is retried.
     private static async Task<bool> IsAnswered(Func<Task<bool>> ask)
     {
         try

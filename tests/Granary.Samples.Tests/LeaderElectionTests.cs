@@ -26,7 +26,7 @@ public sealed class LeaderElectionTests : SampleTest
         Assert.Equal([1, 1, 1], new[] { first, second, third }.Select(static one => Revisions(one).Distinct().Count()));
         Assert.True(Revisions(first)[0] < Revisions(second)[0] && Revisions(second)[0] < Revisions(third)[0]);
 
-        // It is a candidate, and the one before goes on.
+        // The new process is a candidate, and the current leader continues.
         async Task WaitsBehind(Sample leader, Sample candidate)
         {
             await Eventually.Holds("there are two", async () => (await client.RangeAsync(KeyRange.Prefix("samples/leader/"), cancellationToken: Stop)).Count == 2, Generous, Stop);
@@ -38,7 +38,7 @@ public sealed class LeaderElectionTests : SampleTest
 
     private static Task Leads(Sample sample) => Eventually.Holds("it leads", () => Task.FromResult(Revisions(sample).Count > 0), Generous, Stop);
 
-    // By which it says that it is fenced, each time that it says that it leads.
+    // The fencing token that the sample logs each time that it becomes the leader.
     private static List<long> Revisions(Sample sample) =>
         [.. sample.Lines.Where(static line => line.Contains(Leading, StringComparison.Ordinal)).Select(static line => long.Parse(line.Split(Leading)[1]))];
 }

@@ -16,7 +16,7 @@ public sealed class OrleansClusterTests : SampleTest
         await using var second = Start(server);
         await second.Get("started", Stop);
 
-        // A name whose counter the first one carries. It alone has carried "started" since before there was another one.
+        // Finds a name whose counter the first silo hosts. That silo has hosted "started" since before the second one joined.
         var (name, before) = ("", new Reading(0, ""));
         var silo = (await Read(first, "started")).Silo;
         for (var number = 0; before.Silo != silo; number++)
@@ -34,7 +34,7 @@ public sealed class OrleansClusterTests : SampleTest
         var last = await Read(second, name);
         await first.Kill(Stop);
 
-        // Until its silo is known to be dead, calls to it fail.
+        // Calls to the grain fail until its silo is declared dead.
         var after = last;
         await Eventually.Holds(
             "it counts by itself at the other one",
@@ -75,7 +75,7 @@ public sealed class OrleansClusterTests : SampleTest
         using var writing = new CancellationTokenSource();
         Task<int>[] writers = [Write("a"), Write("b")];
 
-        // When both are dead, so is the one that had the counter, and the one that told it.
+        // Killing both also kills the silo that hosted the counter, and the one that delivered its changes.
         await CountsOn(second);
         await first.Kill(Stop);
         await CountsOn(second);
@@ -91,7 +91,7 @@ public sealed class OrleansClusterTests : SampleTest
 
         async Task<int> Write(string writer)
         {
-            // No faster than grains are told.
+            // No faster than changes are delivered to grains.
             using var pace = new PeriodicTimer(TimeSpan.FromMilliseconds(50));
             var written = 0;
             for (var number = 1; !writing.IsCancellationRequested; number++)
@@ -104,7 +104,7 @@ public sealed class OrleansClusterTests : SampleTest
             return written;
         }
 
-        // Until a silo is known to be dead, calls to its grains fail.
+        // Calls to a silo's grains fail until it is declared dead.
         static async Task CountsOn(Sample at)
         {
             int? before = null;

@@ -29,7 +29,7 @@ public sealed class RateLimiterTests : SampleTest
         Assert.Equal((Permits, 3 * Permits), (permitted, refused));
         Assert.StartsWith("permit ", await first.Get("another", Stop), StringComparison.Ordinal);
 
-        // A permit is there again when its lease has ended.
+        // A permit becomes available again when its lease is revoked or expires.
         await client.RevokeLeaseAsync((await client.GetAsync("samples/permits/me/2", Stop))!.LeaseId, Stop);
         Assert.Equal("permit 2\n", await second.Get("me", Stop));
         await using var brief = Sample.Start("RateLimiter", server, "--permits", "1", "--seconds", "2");

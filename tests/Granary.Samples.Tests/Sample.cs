@@ -2,7 +2,7 @@ using System.Reflection;
 
 namespace Granary.Samples.Tests;
 
-/// <summary>A sample as a user runs it: a process of its own, which is told where the server is.</summary>
+/// <summary>A sample as a user runs it: in its own process, with the server's address as an argument.</summary>
 internal sealed class Sample : IAsyncDisposable
 {
     private readonly Daemon _process;
@@ -13,31 +13,31 @@ internal sealed class Sample : IAsyncDisposable
         Http = new HttpClient { BaseAddress = address };
     }
 
-    /// <summary>Calls what it serves.</summary>
+    /// <summary>A client for the sample's HTTP endpoints.</summary>
     public HttpClient Http { get; }
 
-    /// <summary>What it has said lately.</summary>
+    /// <summary>The sample's recent output.</summary>
     public IReadOnlyCollection<string> Lines => _process.Lines;
 
-    /// <param name="name">Which.</param>
-    /// <param name="server">Its server.</param>
-    /// <param name="arguments">What else it is told.</param>
+    /// <param name="name">The sample's name.</param>
+    /// <param name="server">The server that the sample uses.</param>
+    /// <param name="arguments">Additional arguments.</param>
     public static Sample Start(string name, Server server, params string[] arguments)
     {
         var address = $"http://127.0.0.1:{LoopbackPorts.Take()}";
         return Run(name, address, ["--granary", server.Address, "--urls", address, .. arguments]);
     }
 
-    /// <param name="name">Which.</param>
-    /// <param name="address">Where it serves.</param>
-    /// <param name="arguments">All that it is told.</param>
+    /// <param name="name">The sample's name.</param>
+    /// <param name="address">The sample's HTTP address.</param>
+    /// <param name="arguments">All arguments.</param>
     public static Sample Run(string name, string address, params string[] arguments)
     {
         var program = Path.Combine(Metadata("Samples"), name, Metadata("Output"), $"{name}.dll");
         return new Sample(new Daemon(Tool.Start("dotnet", [program, .. arguments])), new Uri(address));
     }
 
-    /// <summary>What it answers at last: it may be starting yet.</summary>
+    /// <summary>Returns the response body, retrying while the sample is starting.</summary>
     public async Task<string> Get(string path, CancellationToken cancellationToken)
     {
         string? answer = null;
@@ -61,7 +61,7 @@ internal sealed class Sample : IAsyncDisposable
         return answer!;
     }
 
-    /// <summary>Ends it as an operator does; it ends by itself.</summary>
+    /// <summary>Stops the sample gracefully, as an operator would.</summary>
     public async Task Stop(CancellationToken cancellationToken)
     {
         var exitCode = await _process.Stop(cancellationToken);

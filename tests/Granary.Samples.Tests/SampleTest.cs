@@ -1,9 +1,9 @@
 namespace Granary.Samples.Tests;
 
-/// <summary>What the tests of the samples share.</summary>
+/// <summary>The base of the samples' tests.</summary>
 public abstract class SampleTest
 {
-    /// <summary>For whatever comes by itself.</summary>
+    /// <summary>The timeout for conditions that eventually hold.</summary>
     public static TimeSpan Generous { get; } = TimeSpan.FromSeconds(120);
 
     private protected static CancellationToken Stop => TestContext.Current.CancellationToken;

@@ -9,7 +9,7 @@ using Microsoft.Extensions.Time.Testing;
 
 namespace Granary.Server.Tests;
 
-/// <summary>When a server compacts by itself, and to where, on a clock that only the test moves.</summary>
+/// <summary>When and to which revision a server compacts automatically, on a fake clock.</summary>
 public sealed class AutoCompactionTests
 {
     private static readonly TimeSpan Generous = TimeSpan.FromSeconds(60);
@@ -24,7 +24,7 @@ public sealed class AutoCompactionTests
         using var compaction = Start(server, clock, new AutoCompactionOptions { RetentionPeriod = TimeSpan.FromHours(2) });
         await clock.FirstWait(compaction.StartAsync);
 
-        // A note every six minutes; revision 2 + i is current from the i-th on.
+        // The revision is sampled every six minutes. Revision 2 + i is current from sample i on.
         for (var i = 0; i < 20; i++)
         {
             Assert.Equal(-1, server.Replica.State.CompactedRevision);
@@ -32,7 +32,7 @@ public sealed class AutoCompactionTests
             await clock.Tick(TimeSpan.FromMinutes(6));
         }
 
-        // Two hours ago it was revision 1; an hour later, what it was two hours before that.
+        // Two hours ago the revision was 1. An hour later, the target is the revision of two hours before that.
         await Compacted(server, 1);
         for (var i = 0; i < 9; i++)
         {
@@ -72,7 +72,7 @@ public sealed class AutoCompactionTests
     private static Task Compacted(InProcessServer server, long revision) => Eventually.Holds(
         $"it is compacted to {revision}", () => Task.FromResult(server.Replica.State.CompactedRevision == revision), Generous, Stop);
 
-    /// <summary>Knows when whoever waits by it waits again.</summary>
+    /// <summary>A fake clock that detects when the service starts its next wait.</summary>
     private sealed class CountedTime : FakeTimeProvider
     {
         private int _waits;
@@ -84,10 +84,10 @@ public sealed class AutoCompactionTests
             return timer;
         }
 
-        /// <summary>Starts whoever waits by it; returns when the first wait has begun, since the work of a service begins on a thread of its own.</summary>
+        /// <summary>Starts the service, and returns when its first wait has begun. A service starts its work on another thread.</summary>
         public Task FirstWait(Func<CancellationToken, Task> start) => NextWait(() => start(Stop));
 
-        /// <summary>Moves on to the end of a wait; returns when what was due has been done and the next wait has begun.</summary>
+        /// <summary>Advances to the end of a wait, and returns when the due work is done and the next wait has begun.</summary>
         public Task Tick(TimeSpan by) => NextWait(() =>
         {
             Advance(by);

@@ -7,7 +7,7 @@ using Granary.Testing;
 
 namespace Granary.Server.Tests;
 
-/// <summary>The granary command as a person meets it: one clear line for every mistake, an exit code, an orderly end.</summary>
+/// <summary>The granary command from a user's view: one clear line for each mistake, an exit code, and a clean shutdown.</summary>
 public sealed class CommandTests : IDisposable
 {
     private readonly string _directory = Directory.CreateTempSubdirectory("granary-command-").FullName;
@@ -214,7 +214,7 @@ public sealed class CommandTests : IDisposable
             }
             catch (IOException)
             {
-                // The server has hung up already.
+                // The server has already closed the connection.
             }
 
             await kv.PutAsync(new PutRequest { Key = ByteString.CopyFromUtf8("k") }, cancellationToken: Stop);

@@ -10,7 +10,7 @@ using Microsoft.Extensions.DependencyInjection;
 
 namespace Granary.Server.Tests;
 
-/// <summary>Too many connections: who says nothing gives way, who is known stays.</summary>
+/// <summary>At the connection limit, connections that have sent no data are closed first, and established ones stay.</summary>
 public sealed class ConnectionBoundTests
 {
     private const int Most = 20;
@@ -96,7 +96,7 @@ public sealed class ConnectionBoundTests
         }
         catch (SocketException exception) when (exception.SocketErrorCode == SocketError.ConnectionReset)
         {
-            // Cut off so early that it was never open here.
+            // The server closed the connection before the connect completed.
         }
 
         return socket;
@@ -108,7 +108,7 @@ public sealed class ConnectionBoundTests
         return (await Ask(socket)).StartsWith("HTTP/1.1 200", StringComparison.Ordinal);
     }
 
-    /// <summary>What is answered, or nothing when the connection is cut off.</summary>
+    /// <summary>Returns the response, or an empty string if the connection is closed.</summary>
     private static async Task<string> Ask(Socket socket)
     {
         try

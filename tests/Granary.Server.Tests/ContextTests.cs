@@ -7,7 +7,7 @@ using Grpc.Core;
 
 namespace Granary.Server.Tests;
 
-/// <summary>The context of a call, its deadline and its cancellation, reaches the grain and the scan; nothing of a call that is gone is left.</summary>
+/// <summary>A call's deadline and cancellation reach the grain and the scan, and an abandoned call leaves nothing running.</summary>
 public sealed class ContextTests
 {
     private static readonly TimeSpan Generous = TimeSpan.FromSeconds(60);
@@ -35,8 +35,8 @@ public sealed class ContextTests
         Assert.True(shortest < TimeSpan.FromMilliseconds(100), $"none of the calls ended before {shortest.TotalMilliseconds} ms");
         await NothingIsLeft(server, counters);
 
-        // The client gives up at the deadline by itself: what shows that the server did is that a scan was abandoned half-way.
-        // On a busy machine a deadline may pass before the scan begins, so some more are tried.
+        // The client enforces the deadline by itself, so the evidence that the server did too is an abandoned scan. On a busy machine a
+        // deadline may pass before the scan starts, so the call is repeated.
         for (var i = 0; i < 200 && counters["granary.scans.abandoned"] == 0; i++)
         {
             await Assert.ThrowsAsync<RpcException>(async () =>
@@ -111,7 +111,7 @@ public sealed class ContextTests
                 }
                 catch (RpcException)
                 {
-                    // Cancelled, or what the client's own race with its cancellation made of it.
+                    // The call was canceled, or the client's race with its own cancellation produced another error.
                 }
             });
 

@@ -3,7 +3,7 @@ using Granary.Client;
 
 namespace Granary.Server.Tests;
 
-/// <summary>Counts in the store, at the key that it is named by.</summary>
+/// <summary>A counter stored under the key that is its grain key.</summary>
 internal sealed class CounterGrain(IGranaryClient client) : Grain, ICounterGrain
 {
     public async Task<long> Next()

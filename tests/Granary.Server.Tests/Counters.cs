@@ -4,7 +4,7 @@ using Microsoft.Extensions.DependencyInjection;
 
 namespace Granary.Server.Tests;
 
-/// <summary>Sums of one server's counters since it was made, read as an exporter of metrics would.</summary>
+/// <summary>The sums of one server's counters since this object was created, read as a metrics exporter would.</summary>
 internal sealed class Counters : IDisposable
 {
     private readonly MeterListener _listener = new();

@@ -10,7 +10,7 @@ using Orleans.Services;
 
 namespace Granary.Server.Tests;
 
-/// <summary>Orleans' dashboard: what there is of it in the silo, and from where it is asked.</summary>
+/// <summary>The Orleans dashboard: its parts in the silo, and where it is served.</summary>
 public sealed class GrainDashboardTests
 {
     private static readonly HttpClient Http = new(new SocketsHttpHandler { UseCookies = false, AllowAutoRedirect = false });

@@ -10,7 +10,7 @@ using Microsoft.Extensions.Hosting;
 
 namespace Granary.Server.Tests;
 
-/// <summary>Whoever asks for health, by whatever way, is told the same of each state.</summary>
+/// <summary>Every health endpoint reports each state consistently.</summary>
 public sealed class HealthTests
 {
     private static CancellationToken Stop => TestContext.Current.CancellationToken;
@@ -79,10 +79,10 @@ public sealed class HealthTests
         await MustSay(server, ready: "linearizable_read", health: "RAFT NO LEADER", status: "server stopped");
     }
 
-    /// <param name="server">Who is asked.</param>
+    /// <param name="server">The server to check.</param>
     /// <param name="ready">The check of /readyz that fails, or null.</param>
     /// <param name="health">The reason of /health, or null.</param>
-    /// <param name="status">A part of what granary status says is wrong, or null.</param>
+    /// <param name="status">Part of the problem that granary status reports, or null.</param>
     private static async Task MustSay(InProcessServer server, string? ready, string? health, string? status)
     {
         Assert.Equal("ok\n", await Get("/livez"));

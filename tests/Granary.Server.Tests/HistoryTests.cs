@@ -3,7 +3,7 @@ using Granary.WebConsole;
 
 namespace Granary.Server.Tests;
 
-/// <summary>The last hour that the console shows.</summary>
+/// <summary>The metrics of the last hour, which the console shows.</summary>
 public sealed class HistoryTests
 {
     private static readonly DateTimeOffset Start = new(2026, 1, 1, 0, 0, 0, TimeSpan.Zero);

@@ -18,7 +18,7 @@ using Microsoft.Extensions.Logging;
 
 namespace Granary.Server.Tests;
 
-/// <summary>HTTP on the client port and beside it: who is let in where, and what stays up when a request does not.</summary>
+/// <summary>HTTP on the client port and the other ports: access control, and isolation of failed requests.</summary>
 public sealed class HttpTests
 {
     private static readonly HttpClient Http = new();
@@ -244,7 +244,7 @@ public sealed class HttpTests
             Assert.Equal(1, counters["granary.watch.watchers"]);
             if (says)
             {
-                // Returns when the server has agreed.
+                // Returns when the server has acknowledged the close.
                 await socket.CloseAsync(WebSocketCloseStatus.NormalClosure, null, Stop);
                 Assert.Equal(WebSocketCloseStatus.NormalClosure, socket.CloseStatus);
             }

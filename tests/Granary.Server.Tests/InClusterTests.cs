@@ -10,7 +10,7 @@ using Microsoft.Extensions.DependencyInjection;
 
 namespace Granary.Server.Tests;
 
-/// <summary>Grains and services of a server's own process call the store, and are told what a client by gRPC would be.</summary>
+/// <summary>Grains and services in a server's process call the store, and get the same results as a gRPC client.</summary>
 public sealed class InClusterTests
 {
     private static readonly TimeSpan Generous = TimeSpan.FromSeconds(60);
@@ -157,7 +157,7 @@ public sealed class InClusterTests
         var client = host.Services.GetRequiredService<IGranaryClient>();
         await Assert.ThrowsAnyAsync<OperationCanceledException>(() => client.GetAsync("key", new CancellationToken(canceled: true)));
 
-        // Until the server stops it has not ended, whatever comes first.
+        // This call stays open until the server stops, whatever happens before.
         var direct = new InClusterCalls(host.Services.GetRequiredService<InClusterAdapter>(), new InClusterClientOptions(), TimeProvider.System);
         var begun = new TaskCompletionSource();
         var watching = Task.Run(
@@ -173,7 +173,7 @@ public sealed class InClusterTests
         await host.DisposeAsync();
         Assert.Equal("etcdserver: server stopped", (await Assert.ThrowsAsync<GranaryException>(() => watching)).Message);
 
-        // Whoever asks then is told at once, and does not go on asking.
+        // A later call fails immediately, and is not retried.
         await Assert.ThrowsAsync<ObjectDisposedException>(() => client.GetAsync("key", Stop));
         await Assert.ThrowsAsync<ObjectDisposedException>(() => FirstAsync(client.WatchAsync("key", cancellationToken: Stop)).WaitAsync(Generous, Stop));
         await host.DisposeAsync();

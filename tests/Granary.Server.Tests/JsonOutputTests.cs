@@ -6,7 +6,7 @@ using Granary.Testing;
 
 namespace Granary.Server.Tests;
 
-/// <summary>With a log in JSON, whatever a server says on standard error is JSON, from its first line to its last, in whichever way it ends.</summary>
+/// <summary>With JSON logging, every line that a server writes to standard error is JSON, however it exits.</summary>
 public sealed class JsonOutputTests : IDisposable
 {
     private const int Aborted = 128 + 6;
@@ -109,7 +109,7 @@ public sealed class JsonOutputTests : IDisposable
         return ["serve", "--engine=memory", "--listen-client-urls", url, "--advertise-client-urls", url, .. more];
     }
 
-    /// <summary>What it says until it serves.</summary>
+    /// <summary>The server's output until it is ready.</summary>
     private static async Task<string> UntilReady(Process server)
     {
         var said = "";
@@ -121,7 +121,7 @@ public sealed class JsonOutputTests : IDisposable
         return said;
     }
 
-    /// <summary>Everything is JSON, of the log's shape, and one line of it is this; standard output is empty.</summary>
+    /// <summary>Checks that every line is a JSON log entry, that one of them matches, and that standard output is empty.</summary>
     private static JsonElement AssertSaid(string level, string words, Tool run)
     {
         Assert.Empty(run.Output);

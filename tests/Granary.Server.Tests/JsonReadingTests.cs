@@ -9,7 +9,7 @@ using Granary.Protos;
 
 namespace Granary.Server.Tests;
 
-/// <summary>What the gateway makes of JSON: for every message that can be sent, however the bytes come in.</summary>
+/// <summary>How the gateway parses JSON, for every request message and however the bytes are split.</summary>
 public sealed class JsonReadingTests
 {
     private static readonly JsonFormatter ProtoNames = new(JsonFormatter.Settings.Default.WithPreserveProtoFieldNames(true));
@@ -28,7 +28,7 @@ public sealed class JsonReadingTests
         Assert.Equal(message, JsonMessageReader.Read(JsonMessageWriter.Write(message).Span, message.Descriptor));
     });
 
-    // As Go writes them: where one value is put into another one, as in the lines of a stream, it escapes what HTML would read otherwise.
+    // As in Go: where one value is embedded in another, as in the lines of a stream, HTML special characters are escaped.
     [Theory]
     [InlineData(false, "<&>\u2028\u2029")]
     [InlineData(true, @"\u003c\u0026\u003e\u2028\u2029")]

@@ -8,7 +8,7 @@ using Grpc.Core;
 
 namespace Granary.Server.Tests;
 
-/// <summary>Deletions of many keys: whole at one revision like any other, and nobody else waits for them.</summary>
+/// <summary>A deletion of many keys is atomic at one revision like any other, and does not block other requests.</summary>
 public sealed class LargeDeletionTests
 {
     private const int Many = 100_000;
@@ -55,7 +55,7 @@ public sealed class LargeDeletionTests
             : (await server.Kv.DeleteRangeAsync(All, cancellationToken: Stop)).Header.Revision;
         var took = Stopwatch.GetElapsedTime(begin);
 
-        // While they leave the store, none is seen any more, and all are where they were.
+        // While the keys are being removed from the store, none is visible, and all remain readable at earlier revisions.
         Assert.Equal(0, (await server.Kv.RangeAsync(Count(0), cancellationToken: Stop)).Count);
         Assert.Equal(0, (await server.Kv.RangeAsync(Count(revision), cancellationToken: Stop)).Count);
         Assert.Equal(Many, (await server.Kv.RangeAsync(Count(revision - 1), cancellationToken: Stop)).Count);
@@ -116,7 +116,7 @@ public sealed class LargeDeletionTests
             last = (await server.Kv.PutAsync(new PutRequest { Key = Key("k-last") }, cancellationToken: Stop)).Header.Revision;
         }
 
-        // What a watcher was told is all that happened.
+        // The watcher's events account for every change.
         var seen = new SortedDictionary<string, long>(StringComparer.Ordinal);
         var perRevision = new Dictionary<long, long>();
         for (var at = 0L; at < last;)
@@ -176,7 +176,7 @@ public sealed class LargeDeletionTests
             await server.Kv.PutAsync(new PutRequest { Key = Key(Name(i)), Value = value }, cancellationToken: Stop);
         }
 
-        // Small as a request; what it writes is each of the values once more.
+        // The request is small, but it writes each of the values again.
         var tooLarge = new TxnRequest
         {
             Success = { Enumerable.Range(0, LargeValues).Select(i => new RequestOp { RequestPut = new PutRequest { Key = Key(Name(i)), IgnoreValue = true } }) },
@@ -254,7 +254,7 @@ public sealed class LargeDeletionTests
         Assert.All(events, change => Assert.Equal((Event.Types.EventType.Delete, revision), (change.Type, change.Kv.ModRevision)));
     }
 
-    // Long enough that the events of all of them are more than one message.
+    // Long enough that the events of all keys exceed one message.
     private static string Name(int i) => $"k{i:D6}/one-of-very-many";
 
     private static ByteString Key(string key) => ByteString.CopyFromUtf8(key);
@@ -303,7 +303,7 @@ public sealed class LargeDeletionTests
             await done.CancelAsync();
             await sampling;
 
-            // All values are ten times as much; what is no longer needed and not yet collected counts as well.
+            // All values together are ten times this bound. Uncollected garbage counts too.
             var grown = most - before;
             TestContext.Current.TestOutputHelper!.WriteLine($"memory grew by {grown >> 20} MiB");
             Assert.True(grown < (long)Keys * ValueBytes / 5, $"memory grew by {grown >> 20} MiB");

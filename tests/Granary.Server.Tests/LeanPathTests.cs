@@ -14,8 +14,8 @@ using Microsoft.Extensions.Logging;
 namespace Granary.Server.Tests;
 
 /// <summary>
-/// Put, Range and Txn have two ways through the server: the lean one and the gRPC library. The same calls go each way to a fresh server, and all that comes back
-/// is compared. A call that names an encoding takes the library's way.
+/// Put, Range and Txn have two paths through the server: the lean path and the gRPC library. The same calls take each path to a fresh
+/// server, and the complete responses are compared. A call that specifies an encoding takes the library's path.
 /// </summary>
 [Collection(AloneInProcess.Name)]
 public sealed class LeanPathTests
@@ -92,7 +92,7 @@ public sealed class LeanPathTests
         (string Method, byte[] Body)[] good = [("Put", Put), ("Range", Frame(Everything)), ("Txn", Frame(txn))];
         var calls = random.GetItems(good, 600).Select(call =>
         {
-            // Not the byte that tells of compression: its refusal depends on the encoding that is named.
+            // Skips the compression flag, whose error depends on the specified encoding.
             var body = call.Body.ToArray();
             body[random.Next(1, body.Length)] ^= (byte)(1 << random.Next(8));
             return new Call(call.Method, body);
@@ -112,7 +112,7 @@ public sealed class LeanPathTests
         var latch = server.Latches.Open(TimeSpan.FromMinutes(5));
         await server.Writer().Latch(latch, Stop);
 
-        // This client has no timer of its own. On a busy machine a deadline may pass before the put waits: then another one is made.
+        // This client has no timer of its own. On a busy machine the deadline may pass before the put waits, and the call is then repeated.
         var calls = 0;
         await Eventually.Holds(
             "a put has left the queue at its deadline",
@@ -156,7 +156,7 @@ public sealed class LeanPathTests
         return body.WrittenSpan.ToArray();
     }
 
-    /// <returns>The answers, and how many of the calls the library got although nothing sent them there.</returns>
+    /// <returns>Returns the responses, and the number of calls that fell back to the library without being directed there.</returns>
     private static async Task<(List<Answer> Answers, int OfLibrary)> SameBothWays(Call[] calls, Call? differsInWords = null)
     {
         var (expected, forced) = await Run(calls, byLibrary: true);
@@ -202,7 +202,7 @@ public sealed class LeanPathTests
         Assert.True(bytes.IsEmpty);
         if (message is not null)
         {
-            // Each server has ids of its own.
+            // Each server has its own IDs.
             var header = (ResponseHeader)type!.Fields["header"].Accessor.GetValue(message);
             (header.ClusterId, header.MemberId) = (0, 0);
         }
@@ -221,13 +221,13 @@ public sealed class LeanPathTests
     {
         public string? Timeout { get; init; }
 
-        /// <summary>Whether the client does not say that its request is complete.</summary>
+        /// <summary>Whether the client leaves its request stream open.</summary>
         public bool StaysOpen { get; init; }
     }
 
     private sealed record Answer(StatusCode Code, string? Message, string Headers, IMessage? Response);
 
-    /// <summary>Sends each piece by itself.</summary>
+    /// <summary>Sends each chunk separately.</summary>
     private sealed class Body : HttpContent
     {
         private readonly TaskCompletionSource _disposed = new();
@@ -259,7 +259,7 @@ public sealed class LeanPathTests
         }
     }
 
-    /// <summary>Counts the calls that the gRPC library begins in this process.</summary>
+    /// <summary>Counts the calls that the gRPC library starts in this process.</summary>
     private sealed class LibraryCalls : EventListener
     {
         private int _count;

@@ -11,7 +11,7 @@ using Microsoft.Extensions.DependencyInjection;
 
 namespace Granary.Server.Tests;
 
-/// <summary>Leases beyond what one client sees: over restarts, over several ranges, and when many want the same.</summary>
+/// <summary>Leases across restarts, across several ranges, and under contention.</summary>
 public sealed class LeaseTests
 {
     private static readonly TimeSpan Generous = TimeSpan.FromSeconds(60);
@@ -71,7 +71,7 @@ public sealed class LeaseTests
                 }
                 catch (RpcException exception) when (exception.StatusCode == StatusCode.NotFound)
                 {
-                    // It came before the grant.
+                    // The request arrived before the grant.
                 }
             }
 
@@ -274,7 +274,7 @@ public sealed class LeaseTests
             }
         }, Stop)).ToArray();
 
-        // Sent then: the server's own time of a renewal is later, never earlier.
+        // The send times. The server's own time for a renewal can only be later.
         var renewedAt = new long[Leases];
         await Task.WhenAll(Enumerable.Range(0, Leases).Select(async i =>
         {

@@ -5,10 +5,10 @@ using System.Net.Sockets;
 
 namespace Granary.Server.Tests;
 
-/// <summary>Clients that are gone without a goodbye: the server asks, and closes their connections.</summary>
+/// <summary>The server detects clients that vanished without closing their connections, and closes them.</summary>
 public sealed class LostClientTests
 {
-    // How Linux names, in its list of connections, a timer that asks the other end.
+    // The value that marks a keep-alive timer in Linux's connection table.
     private const int KeepAliveTimer = 2;
 
     // The layout of an HTTP/2 frame, RFC 9113, sections 4.1 and 6.7.
@@ -60,7 +60,7 @@ public sealed class LostClientTests
         var (local, remote) = (((IPEndPoint)socket.LocalEndPoint!).Port, ((IPEndPoint)socket.RemoteEndPoint!).Port);
         var connections = (await File.ReadAllLinesAsync("/proc/net/tcp", Stop)).Skip(1).Select(static line => line.Split(' ', StringSplitOptions.RemoveEmptyEntries));
 
-        // Its own end is the one whose remote port is ours.
+        // The server's end is the one whose remote port is ours.
         var own = connections.Single(fields => PortOf(fields[1]) == remote && PortOf(fields[2]) == local);
         Assert.Equal(KeepAliveTimer, int.Parse(own[5].Split(':')[0], NumberStyles.HexNumber, CultureInfo.InvariantCulture));
     }

@@ -13,10 +13,10 @@ using Grpc.Core;
 
 namespace Granary.Server.Tests;
 
-/// <summary>What /metrics gives out: well-formed, with etcd's names, and with all that our dashboard and alerts ask for.</summary>
+/// <summary>/metrics is well-formed, uses etcd's names, and has every metric that our dashboard and alerts query.</summary>
 public sealed partial class MetricsTests
 {
-    // What etcd's own dashboards and alerts, and those of Kubernetes, ask for.
+    // The metrics that the dashboards and alerts of etcd and Kubernetes query.
     private static readonly string[] AskedFor =
     [
         "etcd_server_has_leader", "etcd_server_is_leader", "etcd_server_is_learner", "etcd_server_leader_changes_seen_total",
@@ -71,14 +71,14 @@ public sealed partial class MetricsTests
         await using var server = await InProcessServer.Start(Stop);
         var run = await Promtool(await ScrapeAfterUse(server), "check", "metrics");
 
-        // 3: it was read, and there are names that it would not have chosen. Those of others are what they are.
+        // Exit code 3 means that the page parsed but has names that the linter dislikes. Those names come from other projects.
         Assert.True(run.ExitCode is 0 or 3, run.All);
         Assert.All(
             run.All.Split('\n', StringSplitOptions.RemoveEmptyEntries),
             line => Assert.Matches("^(etcd_|orleans_|dotnet_|kestrel_)", line));
     }
 
-    // As text and as OpenMetrics, packed and not.
+    // As text and as OpenMetrics, compressed and uncompressed.
     [Theory]
     [InlineData("text/plain", false)]
     [InlineData("text/plain", true)]
@@ -103,7 +103,7 @@ public sealed partial class MetricsTests
         Assert.All(lines, line => Assert.Matches(line.StartsWith('#') ? Comment() : Sample(), line));
         Assert.Equal(Names(plain).Count, Names(text).Count(name => !name.EndsWith("_created", StringComparison.Ordinal)));
 
-        // A histogram is whole: all that was measured is in its last bucket, with a sum.
+        // A histogram is complete: its last bucket counts every measurement, and it has a sum.
         var histograms = lines.Where(line => line.EndsWith(" histogram", StringComparison.Ordinal)).Select(line => line.Split(' ')[2]).ToList();
         Assert.Contains("etcd_mvcc_hash_duration_seconds", histograms);
         foreach (var name in histograms)
@@ -230,7 +230,7 @@ public sealed partial class MetricsTests
         Assert.True(Value(ofIdle, "etcd_disk_wal_write_bytes_total") < Value(ofUsed, "etcd_disk_wal_write_bytes_total"));
     }
 
-    /// <summary>Does a little of everything, and says what is measured then.</summary>
+    /// <summary>Uses each feature briefly, and returns the metrics page.</summary>
     private static async Task<string> ScrapeAfterUse(InProcessServer server)
     {
         var key = ByteString.CopyFromUtf8("k");

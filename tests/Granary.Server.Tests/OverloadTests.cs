@@ -9,14 +9,14 @@ using Grpc.Core;
 
 namespace Granary.Server.Tests;
 
-/// <summary>A server under clients that behave badly, as a process of its own, so that its memory can be weighed.</summary>
+/// <summary>A server under misbehaving clients. It runs in its own process, so that its memory can be measured.</summary>
 [Trait(Tier.Name, Tier.Full)]
 public sealed class OverloadTests
 {
     private const int Connections = 2000;
     private const int Samples = 1500;
 
-    // What a busy machine takes by itself now and then: a bound below it would measure the machine.
+    // The occasional delay of a busy machine. A lower bound would measure the machine instead of the server.
     private const double NoiseMilliseconds = 250;
 
     private static readonly TimeSpan Generous = TimeSpan.FromSeconds(120);
@@ -53,7 +53,7 @@ public sealed class OverloadTests
         Assert.Equal(HttpStatusCode.OK, (await http.GetAsync(server.Address + "/health", Stop)).StatusCode);
         Assert.DoesNotContain("unexpectedly", server.Log, StringComparison.Ordinal);
 
-        // Ordinary use goes on, and what the flood took is given back.
+        // Ordinary requests still work, and the memory that the flood took is released.
         await Eventually.Holds(
             $"its memory is back near {before >> 20} MiB",
             async () =>
@@ -89,7 +89,9 @@ public sealed class OverloadTests
         return (latencies[latencies.Count / 2], latencies[latencies.Count * 99 / 100]);
     }
 
-    /// <summary>Some of one kind of bad request a second, not as many as this machine can make: it serves them as well. Returns how many.</summary>
+    /// <summary>
+    /// Sends one kind of bad request at a fixed rate, not at the machine's limit, since the server runs there too. Returns the count.
+    /// </summary>
     private static async Task<int> Paced(Func<Task> request, CancellationToken ending)
     {
         using var timer = new PeriodicTimer(TimeSpan.FromMilliseconds(10));
@@ -104,7 +106,7 @@ public sealed class OverloadTests
         }
         catch (OperationCanceledException)
         {
-            // Enough.
+            // The test has stopped the requests.
         }
 
         return count;
@@ -140,7 +142,7 @@ public sealed class OverloadTests
         await client.GetStream().WriteAsync("POST /v3/kv/put HTTP/1.1\r\nHost: x\r\nContent-Length: 1000000\r\n\r\n{\"key\":\"AAAA"u8.ToArray(), Stop);
     }
 
-    /// <summary>A connection that has begun: with nothing, with a request of HTTP that does not end, or with HTTP/2's preface.</summary>
+    /// <summary>Opens a connection that sends nothing, an unfinished HTTP request, or the HTTP/2 preface.</summary>
     private static async Task<TcpClient> Connect(Testing.Server server, int i)
     {
         var client = await Connect(server);

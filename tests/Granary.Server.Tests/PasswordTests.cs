@@ -3,7 +3,7 @@ using Granary.Api.Identity;
 
 namespace Granary.Server.Tests;
 
-/// <summary>What can be learnt from how long a refused login takes.</summary>
+/// <summary>What the duration of a rejected login reveals.</summary>
 [Collection(AloneInProcess.Name)]
 public sealed class PasswordTests
 {
@@ -19,7 +19,7 @@ public sealed class PasswordTests
         Assert.True(await passwords.Verify("right", hash, Stop));
         Assert.False(await passwords.Verify("", null, Stop));
 
-        // By turns, and the shortest of each: what else the machine does only adds to them.
+        // Alternates the two, and takes the minimum of each, because other load on the machine only adds time.
         var (wrong, nobody) = (new List<double>(), new List<double>());
         for (var i = 0; i < Tries; i++)
         {
@@ -31,7 +31,7 @@ public sealed class PasswordTests
             nobody.Add(Stopwatch.GetElapsedTime(start).TotalMilliseconds);
         }
 
-        // The machine's speed may change between the two shortest, or within the pairs: a difference of ours is in both.
+        // The machine's speed may change between the two minimums, or within the pairs. A real difference shows in both ratios.
         double[] ratios = [wrong.Min() / nobody.Min(), wrong.Zip(nobody, static (one, other) => one / other).Order().ElementAt(Tries / 2)];
         Assert.True(ratios.Any(static ratio => ratio is > 0.7 and < 1.4), $"a wrong password takes {string.Join(" or ", ratios)} times as long");
     }

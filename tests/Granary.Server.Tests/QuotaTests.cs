@@ -9,7 +9,7 @@ using Microsoft.Extensions.DependencyInjection;
 
 namespace Granary.Server.Tests;
 
-/// <summary>A store that gets to its quota: what is refused, what is not, and how it comes back.</summary>
+/// <summary>A store that reaches its quota: which requests are rejected, and how it recovers.</summary>
 public sealed class QuotaTests
 {
     private const int QuotaBytes = 4 << 20;
@@ -27,7 +27,7 @@ public sealed class QuotaTests
         var alarm = Assert.Single((await maintenance.AlarmAsync(new AlarmRequest(), cancellationToken: Stop)).Alarms);
         Assert.Equal((server.Replica.State.MemberId, AlarmType.Nospace), (alarm.MemberID, alarm.Alarm));
 
-        // Space alone does not end it.
+        // Freeing space does not by itself clear the alarm.
         await server.Kv.DeleteRangeAsync(new DeleteRangeRequest { Key = Key(""), RangeEnd = ByteString.CopyFrom(0) }, cancellationToken: Stop);
         await server.Kv.CompactAsync(new CompactionRequest { Revision = server.Replica.State.Revision, Physical = true }, cancellationToken: Stop);
         await maintenance.DefragmentAsync(new DefragmentRequest(), cancellationToken: Stop);
@@ -96,7 +96,7 @@ public sealed class QuotaTests
         Assert.Equal(EtcdError.NoSpace.Text, error.Status.Detail);
     }
 
-    // Not to be compressed.
+    // The value is incompressible.
     private static PutRequest Large(int i)
     {
         var value = new byte[500_000];

@@ -4,7 +4,7 @@ using Orleans.Core.Internal;
 
 namespace Granary.Server.Tests;
 
-/// <summary>Writers wake the activation of a range's grain directly. When Orleans ends it, the next one takes over.</summary>
+/// <summary>Writers wake the activation of a range's grain directly. When Orleans deactivates it, the next activation takes over.</summary>
 public sealed class RangeActivationTests
 {
     private static readonly TimeSpan Generous = TimeSpan.FromSeconds(60);
@@ -21,7 +21,7 @@ public sealed class RangeActivationTests
         var grain = server.Writer().AsReference<IGrainManagementExtension>();
         for (var round = 0; round < Rounds; round++)
         {
-            // Some come before the end of the activation, some during it, and the last one behind it.
+            // Some puts arrive before the deactivation, some during it, and the last one after it.
             var puts = Enumerable.Range(1, Writers - 1).Select(_ => Put()).ToList();
             await grain.DeactivateOnIdle(Stop);
             await Task.WhenAll([.. puts, Put()]).WaitAsync(Generous, Stop);

@@ -7,7 +7,7 @@ using Grpc.Core;
 
 namespace Granary.Server.Tests;
 
-/// <summary>Nothing may assume that there is one range: with several, requests are answered just the same.</summary>
+/// <summary>No code may assume a single range: with several ranges, responses are the same.</summary>
 public sealed class RangesTests
 {
     private static CancellationToken Stop => TestContext.Current.CancellationToken;

@@ -10,7 +10,7 @@ using Orleans.Serialization;
 
 namespace Granary.Server.Tests;
 
-/// <summary>What grain calls carry comes out of the wire format between silos as it went in, and is never copied inside one.</summary>
+/// <summary>The arguments and results of grain calls survive serialization between silos, and are never copied within a silo.</summary>
 public sealed class SerializationTests : IDisposable
 {
     private readonly ServiceProvider _services = new ServiceCollection().AddSerializer().AddGranarySerialization().BuildServiceProvider();

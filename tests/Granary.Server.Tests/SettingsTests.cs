@@ -5,10 +5,10 @@ using Granary.Testing;
 
 namespace Granary.Server.Tests;
 
-/// <summary>What becomes of etcd's flags: each is taken, ignored or refused, wherever it is set, as the reference says.</summary>
+/// <summary>Each of etcd's flags is supported, ignored or rejected as the reference says, wherever it is set.</summary>
 public sealed partial class SettingsTests : IDisposable
 {
-    // Those that etcd 3.5, which is asked for its own, does not name in its help; from the sources of the versions.
+    // Flags that the help of etcd 3.5, which the test reads, does not list. They come from the sources of other versions.
     private const string OfOtherVersions =
         """
         backend-bbolt-freelist-type bootstrap-defrag-threshold-megabytes cluster-active-size cluster-remove-delay cluster-sync-interval
@@ -29,7 +29,7 @@ public sealed partial class SettingsTests : IDisposable
 
     private static CancellationToken Stop => TestContext.Current.CancellationToken;
 
-    /// <summary>The ways to set something.</summary>
+    /// <summary>The sources of a setting.</summary>
     public enum Source
     {
         Flag,
@@ -246,7 +246,7 @@ public sealed partial class SettingsTests : IDisposable
     [Fact]
     public void What_secures_members_is_ignored_where_there_is_one()
     {
-        // As kubeadm starts an etcd.
+        // The flags with which kubeadm starts etcd.
         var warnings = new List<string>();
         var flags = new Dictionary<string, string>
         {

@@ -10,7 +10,7 @@ using Granary.Testing;
 
 namespace Granary.Server.Tests;
 
-/// <summary>What operators and what watches over a service are told: granary status, completion, and systemd's notifications.</summary>
+/// <summary>Output for operators and supervisors: granary status, shell completion, and systemd notifications.</summary>
 public sealed class StatusCommandTests
 {
     private static readonly TimeSpan Generous = TimeSpan.FromSeconds(60);
@@ -109,7 +109,7 @@ public sealed class StatusCommandTests
         notify.Bind(new UnixDomainSocketEndPoint(path));
         var address = $"http://127.0.0.1:{LoopbackPorts.Take()}";
 
-        // A service knows systemd by the name of its parent.
+        // A service recognizes systemd by its parent process's name.
         var systemd = Path.Combine(home.FullName, "systemd");
         File.CreateSymbolicLink(systemd, "/bin/sh");
         using var process = Tool.Start(

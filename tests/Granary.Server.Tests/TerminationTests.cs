@@ -3,7 +3,7 @@ using Xunit;
 
 namespace Granary.Server.Tests;
 
-/// <summary>Being told to stop at any time.</summary>
+/// <summary>A termination signal can arrive at any time.</summary>
 public sealed class TerminationTests
 {
     private static readonly TimeSpan Generous = TimeSpan.FromSeconds(60);

@@ -176,7 +176,7 @@ public sealed class TraceTests
 
         Assert.Equal(0, _started);
 
-        // The spans of a sampled call behind them are the first to arrive.
+        // The spans of a later sampled call are the first to arrive.
         await Traced(receiver, headers => server.Kv.PutAsync(new PutRequest { Key = ByteString.CopyFromUtf8("k") }, headers, cancellationToken: Stop).ResponseAsync, spans: 5);
         Assert.Equal(5, receiver.Spans.Count);
     }
@@ -210,7 +210,7 @@ public sealed class TraceTests
 
         public ConcurrentQueue<Span> Spans { get; } = new();
 
-        /// <summary>By a span's id, which process it is of.</summary>
+        /// <summary>The process that each span came from, by span ID.</summary>
         public ConcurrentDictionary<ByteString, string> Instances { get; } = new();
 
         public string Address { get; private set; } = "";

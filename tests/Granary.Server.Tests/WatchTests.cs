@@ -8,7 +8,7 @@ using Microsoft.Extensions.DependencyInjection;
 
 namespace Granary.Server.Tests;
 
-/// <summary>Watch streams as a whole: what they cost while their client does not read, and what is left of them when they are gone.</summary>
+/// <summary>The cost of a watch stream whose client does not read, and cleanup after streams close.</summary>
 public sealed class WatchTests
 {
     private static readonly TimeSpan Generous = TimeSpan.FromSeconds(60);
@@ -112,12 +112,12 @@ public sealed class WatchTests
         Assert.Equal((401, "", 0), (slow.ResponseStream.Current.CompactRevision, slow.ResponseStream.Current.CancelReason, slow.ResponseStream.Current.Header.Revision));
         Assert.InRange(last, 2, 400);
 
-        // The stream itself lives on.
+        // The stream itself stays open.
         await Create(slow, new WatchCreateRequest { Key = Key("k"), StartRevision = 401 });
         Assert.Equal([401L], await Revisions(slow, 1).WaitAsync(Generous, Stop));
     }
 
-    // Many rounds: what is to be told and the end of the connection are written at the same time.
+    // Many rounds, because the final responses race with closing the connection.
     [Fact]
     public async Task A_server_that_stops_ends_its_streams_at_once_and_tells_each_of_them()
     {
@@ -152,7 +152,7 @@ public sealed class WatchTests
             }
         }));
 
-        // Whoever comes in the middle sees all that follows the revision it was told.
+        // A watcher that starts midway sees everything after the revision in its create response.
         var late = new List<Task>();
         while (!writing.IsCompleted)
         {
@@ -178,7 +178,7 @@ public sealed class WatchTests
     private static long Watchers(Counters counters) =>
         counters["granary.watch.watchers.synced"] + counters["granary.watch.watchers.unsynced"] + counters["granary.watch.watchers.stalled"];
 
-    /// <summary>Creates a watcher and waits for the reply; returns the revision that it names.</summary>
+    /// <summary>Creates a watcher, waits for the response, and returns its revision.</summary>
     private static async Task<long> Create(AsyncDuplexStreamingCall<WatchRequest, WatchResponse> stream, WatchCreateRequest request)
     {
         await stream.RequestStream.WriteAsync(new WatchRequest { CreateRequest = request }, Stop);
@@ -193,7 +193,7 @@ public sealed class WatchTests
         throw new InvalidOperationException("The stream ended.");
     }
 
-    /// <summary>Reads until so many events have come; returns their revisions.</summary>
+    /// <summary>Reads the given number of events, and returns their revisions.</summary>
     private static async Task<List<long>> Revisions(AsyncDuplexStreamingCall<WatchRequest, WatchResponse> stream, int count)
     {
         var revisions = new List<long>();

@@ -1,6 +1,6 @@
 namespace Granary.Snapshots.Tests;
 
-/// <summary>The commands as a person meets them: what is refused, what it says, and that nothing was changed.</summary>
+/// <summary>The commands from a user's view: what they reject, with which message, and that nothing is changed then.</summary>
 public sealed class CommandTests : SnapshotTest
 {
     [Fact]
@@ -62,7 +62,7 @@ public sealed class CommandTests : SnapshotTest
         Assert.Equal("secret\n1\n", (await Tool.Etcdctl(open, Stop, "--user", "root:new", "get", "secret")).Output);
     }
 
-    // Of the snapshot above, whoever serves it.
+    // Checks the users of the snapshot above, on either product.
     private static async Task MustDemandUsers(Server server)
     {
         Assert.Contains("user name is empty", (await Tool.Etcdctl(server, Stop, "get", "mine")).Error, StringComparison.Ordinal);

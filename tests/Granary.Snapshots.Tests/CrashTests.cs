@@ -2,7 +2,9 @@ using Google.Protobuf;
 
 namespace Granary.Snapshots.Tests;
 
-/// <summary>SIGKILL in the middle of a restore or an import: the directory is whole or not there, and running it again makes it.</summary>
+/// <summary>
+/// After a SIGKILL during a restore or an import, the directory is either complete or absent, and running the command again succeeds.
+/// </summary>
 [Trait(Tier.Name, Tier.Full)]
 public sealed class CrashTests : SnapshotTest
 {
@@ -99,7 +101,7 @@ public sealed class CrashTests : SnapshotTest
             await process.WaitForExitAsync(Stop);
         }
 
-        // It may have been done just before.
+        // The command may have finished just before the kill.
         if (!Directory.Exists(target.DataDirectory))
         {
             var refused = await Tool.Granary(Stop, "serve", "--data-dir", unfinished, "--listen-client-urls", target.Address, "--advertise-client-urls", target.Address);
@@ -110,7 +112,7 @@ public sealed class CrashTests : SnapshotTest
             var again = await Tool.Granary(Stop, arguments);
             MustSucceed(again);
 
-            // It may have been killed before there was anything.
+            // The command may have been killed before it created anything.
             Assert.Equal(left, again.Error.Contains("an earlier attempt left", StringComparison.Ordinal));
         }
 

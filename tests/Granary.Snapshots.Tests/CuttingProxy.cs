@@ -3,7 +3,7 @@ using System.Net.Sockets;
 
 namespace Granary.Snapshots.Tests;
 
-/// <summary>Stands between a client and a server, cuts connections after so many bytes of the server's, and counts them.</summary>
+/// <summary>A proxy that counts the server's bytes, and cuts connections after a given number of them.</summary>
 internal sealed class CuttingProxy : IAsyncDisposable
 {
     private readonly TcpListener _listener = new(IPAddress.Loopback, 0);
@@ -16,8 +16,8 @@ internal sealed class CuttingProxy : IAsyncDisposable
     private long _sent;
 
     /// <param name="server">HOST:PORT.</param>
-    /// <param name="bytesPerConnection">What a connection brings before it is cut.</param>
-    /// <param name="cuts">How many connections are cut; those after them are not.</param>
+    /// <param name="bytesPerConnection">The number of the server's bytes after which a connection is cut.</param>
+    /// <param name="cuts">The number of connections to cut. Later ones are left intact.</param>
     /// <param name="whenCut">Awaited after a cut, before there is another connection.</param>
     public CuttingProxy(string server, long bytesPerConnection = long.MaxValue, int cuts = 0, Func<Task>? whenCut = null)
     {
@@ -31,10 +31,10 @@ internal sealed class CuttingProxy : IAsyncDisposable
 
     public string Endpoint => $"{_listener.LocalEndpoint}";
 
-    /// <summary>Bytes of the server's that went to clients.</summary>
+    /// <summary>The number of bytes forwarded from the server to clients.</summary>
     public long Sent => Interlocked.Read(ref _sent);
 
-    /// <summary>Cuts that are still to come.</summary>
+    /// <summary>The number of remaining cuts.</summary>
     public int CutsLeft => _cutsLeft;
 
     public async ValueTask DisposeAsync()
@@ -45,7 +45,7 @@ internal sealed class CuttingProxy : IAsyncDisposable
         _ends.Dispose();
     }
 
-    // One connection at a time: whoever is cut off connects again.
+    // Serves one connection at a time: a client that is cut off reconnects.
     private async Task Serve()
     {
         try
@@ -95,7 +95,7 @@ internal sealed class CuttingProxy : IAsyncDisposable
         }
         catch (Exception exception) when (exception is IOException or OperationCanceledException)
         {
-            // One of them has left.
+            // One side closed the connection.
         }
 
         await ends.CancelAsync();

@@ -2,7 +2,7 @@ using System.Text.RegularExpressions;
 
 namespace Granary.Snapshots.Tests;
 
-/// <summary>Whose data directory it is: a server starts on its own only, and says the way in when it is that of an etcd.</summary>
+/// <summary>A server starts only on its own kind of data directory, and explains how to migrate if it finds etcd's.</summary>
 [Trait(Tier.Name, Tier.Full)]
 public sealed partial class DataDirectoryTests : SnapshotTest
 {
@@ -18,7 +18,7 @@ public sealed partial class DataDirectoryTests : SnapshotTest
             await etcd.Stop(Stop);
         }
 
-        // While it runs it may write at any time.
+        // A running etcd may write at any time.
         var before = hasStopped ? Contents(etcd.DataDirectory) : [];
         var refused = await Tool.Granary(Stop, "serve", "--data-dir", etcd.DataDirectory);
         Assert.Equal(1, refused.ExitCode);
@@ -115,7 +115,7 @@ public sealed partial class DataDirectoryTests : SnapshotTest
         }
     }
 
-    /// <summary>What is below a directory, with the time at which each was written.</summary>
+    /// <summary>The entries below a directory, with their modification times.</summary>
     private static List<string> Contents(string directory) => [.. new DirectoryInfo(directory)
         .EnumerateFileSystemInfos("*", SearchOption.AllDirectories)
         .Select(entry => $"{entry.FullName} {entry.LastWriteTimeUtc:O}")

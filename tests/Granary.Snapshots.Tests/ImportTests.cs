@@ -3,13 +3,15 @@ using Grpc.Core;
 
 namespace Granary.Snapshots.Tests;
 
-/// <summary>An import into a data directory by keys and changes: exact, from a source that is busy, compacts, or is hard to reach.</summary>
+/// <summary>
+/// An import into a data directory through the API is exact, even if the source is busy, compacts, or has an unreliable connection.
+/// </summary>
 [Trait(Tier.Name, Tier.Full)]
 public sealed class ImportTests : SnapshotTest
 {
     private const int Keys = 20_000;
 
-    // What is imported over connections that are cut.
+    // The amount of data imported over interrupted connections.
     private const int Megabytes = 300;
 
     [Theory]
@@ -143,7 +145,7 @@ public sealed class ImportTests : SnapshotTest
             var leases = new Protos.Lease.LeaseClient(source.Channel);
             for (var i = 0; !done.IsCancellationRequested; i++)
             {
-                // A key is there as long as its lease is.
+                // A key exists as long as its lease does.
                 var lease = (await leases.LeaseGrantAsync(new LeaseGrantRequest { TTL = 1000 }, cancellationToken: token)).ID;
                 await Put(source, $"leased/{writer}/{i % 10}", $"{i}", lease);
                 await Put(source, $"left/{writer}", $"{i}");
@@ -225,7 +227,7 @@ public sealed class ImportTests : SnapshotTest
         Assert.Empty(Directory.EnumerateFileSystemEntries(PathOf("")));
     }
 
-    /// <summary>A server on what was imported from an endpoint, and whether something was said of it.</summary>
+    /// <summary>Imports from an endpoint, checks for an expected message, and starts a server on the result.</summary>
     private static async Task<Server> Imported(string endpoint, string? said)
     {
         var target = Server.NotStarted(Product.Granary);
@@ -243,7 +245,10 @@ public sealed class ImportTests : SnapshotTest
     private static async Task Compact(Server server, long revision) =>
         await new KV.KVClient(server.Channel).CompactAsync(new CompactionRequest { Revision = revision, Physical = true }, cancellationToken: Stop);
 
-    /// <summary>Returns the compacted revision. Values from small to large, of which a tenth is replaced; random, so that nothing on the way makes them smaller.</summary>
+    /// <summary>
+    /// Returns the compacted revision. Values range from small to large, and a tenth are replaced. They are random, so that they cannot be
+    /// compressed in transit.
+    /// </summary>
     private static async Task<long> FillLarge(Server server, bool isCompacted)
     {
         var kv = new KV.KVClient(server.Channel);

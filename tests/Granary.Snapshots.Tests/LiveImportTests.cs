@@ -3,7 +3,9 @@ using Google.Protobuf;
 
 namespace Granary.Snapshots.Tests;
 
-/// <summary>Moving into a running server: it gets what the source has, keeps up with it, and a second run sends only what is missing.</summary>
+/// <summary>
+/// An import into a running server copies the source's data and follows its changes. A second run sends only what is missing.
+/// </summary>
 public sealed partial class LiveImportTests : SnapshotTest
 {
     private static readonly TimeSpan Deadline = TimeSpan.FromSeconds(60);
@@ -58,7 +60,7 @@ public sealed partial class LiveImportTests : SnapshotTest
         var again = await Tool.Granary(Stop, "import", "--from", etcd.Endpoint, "--to", granary.Endpoint, "--once");
         MustSucceed(again);
         await MustBecomeAlike(etcd, granary);
-        // One txn may have been under way when it was killed.
+        // One txn may have been in flight when the import was killed.
         Assert.InRange(Written(again), all - there - 100, all - there);
 
         var idle = await Tool.Granary(Stop, "import", "--from", etcd.Endpoint, "--to", granary.Endpoint, "--once");
@@ -80,7 +82,7 @@ public sealed partial class LiveImportTests : SnapshotTest
         using var import = Tool.StartGranary("import", "--from", etcd.Endpoint, "--user", "root:secret", "--to", granary.Endpoint);
         await Has("a");
 
-        // It knows none of the tokens any more that it gave.
+        // After a restart, etcd no longer accepts the tokens that it issued.
         await etcd.Kill(Stop);
         await etcd.StartAgain(Stop);
         MustSucceed(await Tool.Etcdctl(etcd, Stop, "--user", "root:secret", "put", "b", "1"));
@@ -116,7 +118,7 @@ public sealed partial class LiveImportTests : SnapshotTest
         await Put(etcd, "b", "1");
         using var import = Tool.StartGranary("import", "--from", etcd.Endpoint, "--to", granary.Endpoint);
 
-        // Before that, a target that goes is one that cannot be copied to.
+        // Before this line, losing the target would count as a failure to copy.
         while (await import.StandardError.ReadLineAsync(Stop) is { } line && !line.Contains("following", StringComparison.Ordinal))
         {
         }

@@ -3,7 +3,7 @@ using Grpc.Core;
 
 namespace Granary.Snapshots.Tests;
 
-/// <summary>The flags of etcdutl's restore, beside what etcdutl makes of the same file.</summary>
+/// <summary>The flags of etcdutl's restore, compared with etcdutl's result for the same file.</summary>
 [Trait(Tier.Name, Tier.Full)]
 public sealed class RestoreFlagTests : SnapshotTest
 {
@@ -44,7 +44,7 @@ public sealed class RestoreFlagTests : SnapshotTest
             }
         }
 
-        // What comes next comes behind all that ever was, and is there after a restart.
+        // The next write gets a revision after all earlier ones, and survives a restart.
         Assert.Equal((await Put(etcd, "key-1", "new")).Header.Revision, (await Put(granary, "key-1", "new")).Header.Revision);
         await granary.Kill(Stop);
         await granary.StartAgain(Stop);
@@ -52,7 +52,7 @@ public sealed class RestoreFlagTests : SnapshotTest
         Assert.Equal(0, await granary.Stop(Stop));
         MustSucceed(await Tool.Granary(Stop, "check", granary.DataDirectory));
 
-        // What such an etcd saves later has a record of no key, from when its revision was made greater.
+        // A later snapshot of such an etcd has a record without a key, from when its revision was bumped.
         await using var moved = await GranaryOf(await Save(etcd, "later.db"));
         Assert.Equal((await All(etcd)).Kvs.Where(static pair => !pair.Key.IsEmpty), (await All(moved)).Kvs);
     }

@@ -30,7 +30,7 @@ public sealed class RoundTripTests : SnapshotTest
         MustSucceed(await Tool.Granary(Stop, "snapshot", "restore", back, "--data-dir", PathOf("again")));
         MustSucceed(await Tool.Granary(Stop, "check", PathOf("again")));
 
-        // All of them go on from there.
+        // All of them continue from the same state.
         foreach (var server in (Server[])[etcd, granary, again])
         {
             Assert.Equal(last + 1, (await Put(server, "key/0000001", "next")).Header.Revision);

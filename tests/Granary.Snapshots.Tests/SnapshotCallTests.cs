@@ -4,7 +4,7 @@ using Grpc.Core;
 
 namespace Granary.Snapshots.Tests;
 
-/// <summary>The Snapshot rpc itself: its framing, one state while others write, and nothing left behind by those who leave.</summary>
+/// <summary>The Snapshot RPC: its framing, a consistent state under concurrent writes, and cleanup after clients that disconnect.</summary>
 public sealed class SnapshotCallTests : SnapshotTest
 {
     private static readonly TimeSpan Deadline = TimeSpan.FromSeconds(60);

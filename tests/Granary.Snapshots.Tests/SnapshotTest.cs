@@ -3,7 +3,7 @@ using Grpc.Core;
 
 namespace Granary.Snapshots.Tests;
 
-/// <summary>A test with files of its own and servers that move in and out by them.</summary>
+/// <summary>A test with its own files, and servers that are saved to and restored from them.</summary>
 public abstract class SnapshotTest : IDisposable
 {
     private static readonly ByteString Everything = ByteString.CopyFrom(0);
@@ -65,7 +65,9 @@ public abstract class SnapshotTest : IDisposable
         await new KV.KVClient(server.Channel).RangeAsync(
             new RangeRequest { Key = Everything, RangeEnd = Everything, Revision = revision }, cancellationToken: Stop);
 
-    /// <summary>All that is there: every pair at the current revision and at some of the past, every event from the compacted revision on, leases.</summary>
+    /// <summary>
+    /// Compares all key-values at the current revision and some past ones, every event from the compacted revision on, and the leases.
+    /// </summary>
     protected static async Task MustBeAlike(Server expected, Server actual, long compacted, params long[] revisions)
     {
         foreach (var revision in (long[])[0, .. revisions])
@@ -96,7 +98,7 @@ public abstract class SnapshotTest : IDisposable
         Assert.True(expected.Count == actual.Count, $"{expected.Count} {what} became {actual.Count}");
     }
 
-    /// <summary>What a watch from a revision is told up to another at which something happened.</summary>
+    /// <summary>The events of a watch from one revision up to another, which must have an event.</summary>
     private static async Task<List<Event>> Events(Server server, long first, long last)
     {
         using var call = new Protos.Watch.WatchClient(server.Channel).Watch(cancellationToken: Stop);

@@ -3,7 +3,7 @@ using System.Net.Sockets;
 
 namespace Granary.Snapshots.Tests;
 
-/// <summary>Moving in from an etcd that speaks TLS: who trusts whom, and what is said when somebody does not.</summary>
+/// <summary>An import from an etcd that uses TLS: trust in both directions, and the messages when it is missing.</summary>
 [Trait(Tier.Name, Tier.Full)]
 public sealed class TlsTests : SnapshotTest
 {
@@ -71,7 +71,7 @@ public sealed class TlsTests : SnapshotTest
         Assert.Contains("https://", refused.Error, StringComparison.Ordinal);
     }
 
-    // Whether an etcd with TLS resets a connection without it, or closes it, depends on which of them is quicker.
+    // Whether an etcd with TLS resets or closes a plain connection depends on timing.
     [Theory]
     [InlineData(0)]
     [InlineData(5)]
@@ -143,7 +143,7 @@ public sealed class TlsTests : SnapshotTest
         return etcd;
     }
 
-    /// <summary>An etcd with the same content that takes clients by TLS alone.</summary>
+    /// <summary>An etcd with the same content that accepts only TLS clients.</summary>
     private async Task<Server> Secure(Server plain, string address, Authority authority, params string[] flags)
     {
         var (certificate, key) = authority.Issue("server");

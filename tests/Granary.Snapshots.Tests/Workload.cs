@@ -2,7 +2,7 @@ using Google.Protobuf;
 
 namespace Granary.Snapshots.Tests;
 
-/// <summary>Fills a server with what a database holds after a while: many keys, most put once, some often, deletes, txns, leases, a compaction.</summary>
+/// <summary>Fills a server with realistic data: many keys, most put once and some often, deletes, txns, leases and a compaction.</summary>
 internal static class Workload
 {
     private const int PutsPerTxn = 100;
@@ -20,7 +20,7 @@ internal static class Workload
             new ParallelOptions { MaxDegreeOfParallelism = Parallel, CancellationToken = cancellationToken },
             async (part, token) =>
             {
-                // Keys of a txn lie apart, and not in their order.
+                // A txn's keys are spread out, and not in key order.
                 var txn = new TxnRequest();
                 for (var i = 0; i < PutsPerTxn; i++)
                 {

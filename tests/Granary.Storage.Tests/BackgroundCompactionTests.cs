@@ -3,10 +3,10 @@ using Granary.Storage.Stores.Rocks;
 
 namespace Granary.Storage.Tests;
 
-/// <summary>A store that waits with its compactions leaves its files as they are.</summary>
+/// <summary>A store that defers its compactions leaves its files unchanged.</summary>
 public sealed class BackgroundCompactionTests
 {
-    // Twice as many as RocksDB lets stand side by side.
+    // Twice as many files as RocksDB allows before it compacts them.
     private const int Files = 8;
 
     [Fact]
@@ -57,7 +57,7 @@ public sealed class BackgroundCompactionTests
         SpinWait.SpinUntil(() => rewriting.IsCompleted || store.Statistics.RunningCompactionsCount > 0, TimeSpan.FromSeconds(60));
         store.Dispose();
 
-        // Which nobody else may have open.
+        // No other instance may have the store open.
         new RocksStore(options).Dispose();
         await rewriting;
     }

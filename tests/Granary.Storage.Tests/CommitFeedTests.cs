@@ -6,7 +6,7 @@ using Granary.Storage.Stores.Memory;
 
 namespace Granary.Storage.Tests;
 
-/// <summary>What the feed keeps: what those who follow have yet to read, and little else.</summary>
+/// <summary>The feed retains the commits that its subscribers have yet to read, and little else.</summary>
 public sealed class CommitFeedTests : IDisposable
 {
     private const int MaxBytes = 1 << 20;

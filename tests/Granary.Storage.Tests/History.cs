@@ -37,7 +37,7 @@ internal sealed class History
         var evaluation = new BatchEvaluation(view, listedDeletions: _listedDeletions);
         foreach (var request in requests)
         {
-            // What the batch itself is about to commit has no number yet that a request could name.
+            // A request cannot refer to a revision that its own batch is about to commit.
             if (RandomRequests.NamesRevision(request, evaluation.FirstRevision, Model.Revision + 1))
             {
                 continue;
@@ -104,7 +104,7 @@ internal sealed class History
         }
     }
 
-    /// <summary>Each change that can be read is told with its pair, and with the one that its key had before the revision unless that has made it.</summary>
+    /// <summary>Each readable event has its key-value, and the key's previous key-value unless the same revision created that.</summary>
     public void MustTellEventsAlike()
     {
         using var view = _replica.View();

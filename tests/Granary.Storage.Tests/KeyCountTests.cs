@@ -9,7 +9,7 @@ using Granary.Storage.Stores.Memory;
 
 namespace Granary.Storage.Tests;
 
-/// <summary>A range says how many keys it has also where it does not look at each of them; the truth is what a scan of all finds.</summary>
+/// <summary>A range's count is correct even if it does not scan every key. A full scan is the reference.</summary>
 public sealed class KeyCountTests : IDisposable
 {
     private const int Keys = 8000;
@@ -151,7 +151,7 @@ public sealed class KeyCountTests : IDisposable
 
     private static void PutAll(AppliedLog log) => log.Write(new Change(0, Keys, 1, IsDelete: false).Request, Stop);
 
-    /// <summary>In how many steps a range is answered, of all keys unless it says otherwise. Its count is right.</summary>
+    /// <summary>Returns the number of steps that a range takes, over all keys by default, and checks its count.</summary>
     private int Steps(RangeRequest request)
     {
         request.Key = request.Key.IsEmpty ? ByteString.CopyFrom(0) : request.Key;
@@ -168,10 +168,10 @@ public sealed class KeyCountTests : IDisposable
         return steps;
     }
 
-    /// <summary>Puts or deletes every so many keys of a part of them, all or none.</summary>
+    /// <summary>Atomically puts or deletes every n-th key of an interval.</summary>
     private sealed record Change(int From, int To, int Stride, bool IsDelete)
     {
-        // What is one range is deleted as one, so that very many keys go as a whole.
+        // A contiguous interval is deleted as one range, so that very many keys are deleted together.
         public TxnRequest Request => new()
         {
             Success =

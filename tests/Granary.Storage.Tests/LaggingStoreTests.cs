@@ -8,7 +8,7 @@ using Granary.Storage.Stores.Rocks;
 
 namespace Granary.Storage.Tests;
 
-/// <summary>Nobody can tell from what they read whether a write is in a table, in one that is being drained, or in RocksDB.</summary>
+/// <summary>Reads cannot distinguish whether a write is in a table, in a table that is being drained, or in RocksDB.</summary>
 public sealed class LaggingStoreTests
 {
     // 16 entries.
@@ -17,7 +17,7 @@ public sealed class LaggingStoreTests
     private static readonly TimeSpan Deadline = TimeSpan.FromSeconds(60);
     private static readonly Family[] Used = [Family.Latest, Family.Events];
 
-    // Keys that begin alike for more than eight bytes, that end in zeros, and that are the beginning of others.
+    // Keys that share a prefix of more than eight bytes, that end in zeros, and that are prefixes of others.
     private static readonly byte[][] Keys =
     [
         .. from head in (byte[][])[[7], [7, 0, 0, 0, 0, 0, 0, 0, 0, 0], [7, 255, 1, 1, 1, 1, 1, 1, 1, 1, 1], [200]]
@@ -208,7 +208,7 @@ public sealed class LaggingStoreTests
         await told.Task.WaitAsync(Deadline, Stop);
     }
 
-    /// <summary>Behind its batch a step takes a snapshot (s), has RocksDB catch up (c), or lets the oldest snapshot go (x).</summary>
+    /// <summary>After its batch, a step takes a snapshot (s), lets RocksDB catch up (c), or releases the oldest snapshot (x).</summary>
     private static void Compare((Change[] Batch, char Then)[] steps)
     {
         using var place = new StorePlace(onDisk: true);
@@ -300,7 +300,7 @@ public sealed class LaggingStoreTests
 
     private static string? Value(IStoreSnapshot snapshot, Family family, byte[] key) => snapshot.Read(family, key, 0, static (value, _) => Convert.ToHexString(value));
 
-    /// <summary>All that a cursor finds; it is disposed of.</summary>
+    /// <summary>Returns all of a cursor's entries, and disposes of it.</summary>
     private static List<(string Key, string Value)> Entries(IStoreCursor cursor)
     {
         using var walked = cursor;

@@ -5,7 +5,7 @@ using Granary.Storage.Stores.Rocks;
 
 namespace Granary.Storage.Tests;
 
-/// <summary>What a lookup reads from files when its table has far more keys than the cache has room for what is known of them.</summary>
+/// <summary>How much a lookup reads from files when the table's key metadata is far larger than the cache.</summary>
 public sealed class LookupCostTests
 {
     private const int Keys = 1_000_000;
@@ -40,7 +40,7 @@ public sealed class LookupCostTests
             var key = Key((int)(i * 7919L % Keys));
             if (family == Family.History)
             {
-                // Who looks there knows the first key only that it may be.
+                // A lookup in this family knows only a lower bound for its key.
                 using var cursor = snapshot.Scan(family, key, null);
                 Assert.True(cursor.MoveNext());
             }
@@ -57,7 +57,7 @@ public sealed class LookupCostTests
 
     private static byte[] Key(int number) => Encoding.ASCII.GetBytes(number.ToString("D9", CultureInfo.InvariantCulture));
 
-    // A lookup reads in the thread of its caller.
+    // A lookup reads on its caller's thread.
     private static long BytesRead() =>
         long.Parse(File.ReadLines("/proc/thread-self/io").First()["rchar:".Length..], CultureInfo.InvariantCulture);
 }

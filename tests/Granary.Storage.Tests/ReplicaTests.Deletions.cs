@@ -77,7 +77,7 @@ public abstract partial class ReplicaTests
         await leaving.CancelAsync();
         await Assert.ThrowsAnyAsync<OperationCanceledException>(() => left);
 
-        // Nobody takes the first one out of the store before the next one comes.
+        // The first deletion is not removed from the store before the next one arrives.
         Assert.False(settled.IsCompleted);
         PutAndDelete(history);
         var view = await settled.WaitAsync(TimeSpan.FromSeconds(60), Stop);

@@ -14,7 +14,7 @@ namespace Granary.Storage.Tests;
 
 public abstract partial class ReplicaTests
 {
-    // So little that a few pairs make many runs, and everything goes through files.
+    // So little memory that a few key-values make many runs, and everything is spilled to files.
     private static readonly OrderingMemory Little = new(Parts: 3, RunBytes: 300, SpoolBytes: 64, MergeBytes: 1);
 
     private static readonly SnapshotMember Member = new(0xabc, "one", ["http://localhost:2380"], ["http://localhost:2379"]);
@@ -94,7 +94,7 @@ public abstract partial class ReplicaTests
                 Assert.NotEmpty(check.Findings);
             }, iter: Iterations);
 
-    // What a lease of that id deletes, once there is one, is what names it: both must be known in the same way.
+    // A lease that is later granted with that ID deletes the keys that refer to it, so both must be indexed in the same way.
     [Fact]
     public void A_key_whose_lease_is_not_in_the_snapshot_is_attached_to_its_id()
     {
@@ -162,7 +162,7 @@ public abstract partial class ReplicaTests
         var random = new Random(1);
         for (var i = 0; i < 3000; i++)
         {
-            // Each file has keys of its own, some of them many times.
+            // Each file has its own keys, some with many versions.
             history.Write(Put($"{i / 500}\0{random.Next(300)}", $"{i}"));
             if (i % 500 == 499)
             {
@@ -277,7 +277,7 @@ public abstract partial class ReplicaTests
         Assert.Throws<IOException>(() => Gather(last - 1));
         Assert.Equal(last, asked);
 
-        // Files without a name are seen by what this process has open.
+        // Unlinked files are found through this process's open file descriptors.
         Assert.DoesNotContain(Directory.GetFiles("/proc/self/fd"), fd => new FileInfo(fd).LinkTarget?.StartsWith(directory, StringComparison.Ordinal) is true);
         Directory.Delete(directory, recursive: true);
 
@@ -299,7 +299,7 @@ public abstract partial class ReplicaTests
         }
         catch (Exception exception) when (exception is Storage.Bolt.BoltDamagedException or SnapshotRefusedException)
         {
-            // Refused.
+            // The snapshot was rejected.
         }
     }
 
@@ -315,7 +315,7 @@ public abstract partial class ReplicaTests
                 history.Compact(compactions[i]);
             }
 
-            // What is compacted may still be there, wholly or in part.
+            // Compacted entries may still be stored, wholly or in part.
             if (i % 5 == 0)
             {
                 compaction.Step();
@@ -376,7 +376,7 @@ public abstract partial class ReplicaTests
     private static List<string> Watched(ReplicaView view, long first) =>
         [.. view.WatchedEvents(new EventPlace(first), long.MaxValue).Select(change => $"{change.Sub} {view.ReadEvent(change, withPrevious: true)}")];
 
-    // Of the compacted revision and before, entries may be there or not.
+    // Entries at or before the compacted revision may or may not be stored.
     private static List<(Family Family, byte[] Key, byte[] Value)> MeaningfulEntries(IStore store, long compacted)
     {
         var entries = new List<(Family, byte[], byte[])>();

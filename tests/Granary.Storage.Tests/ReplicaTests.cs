@@ -8,12 +8,15 @@ using Granary.Storage.Stores;
 
 namespace Granary.Storage.Tests;
 
-/// <summary>One suite for both engines: what the replica answers is what the model answers, at every revision that can be read.</summary>
+/// <summary>One suite for both stores: the replica returns the same as the model, at every readable revision.</summary>
 public abstract partial class ReplicaTests(bool onDisk)
 {
     private int Iterations => onDisk ? Tier.Count(quick: 12, full: 60) : Tier.Count(quick: 80, full: 400);
 
-    /// <summary>How many keys a deletion may name one by one; with more it is applied little by little: all, some, or none of those that come up.</summary>
+    /// <summary>
+    /// The number of keys that a deletion may list individually; a larger one is applied incrementally. The values make that apply to all,
+    /// some or none of the generated deletions.
+    /// </summary>
     protected static Gen<int> ListedDeletions { get; } = Gen.OneOf(Gen.Const(0), Gen.Const(1), Gen.Const(int.MaxValue));
 
     [Fact]
@@ -51,7 +54,7 @@ public abstract partial class ReplicaTests(bool onDisk)
                 history.MustHoldNothingUnreadable();
             }, iter: Iterations, threads: 2);
 
-    /// <summary>Where many keys have a history, only those are looked at that have changed since the revision, if that is known.</summary>
+    /// <summary>If many keys have a history, only those that changed since the revision are scanned, when that set is known.</summary>
     [Fact]
     public void The_past_of_many_keys_reads_as_the_model_says()
     {
@@ -83,7 +86,9 @@ public abstract partial class ReplicaTests(bool onDisk)
             new() { Success = { Enumerable.Range(0, Keys).Select(static number => new RequestOp { RequestPut = Put($"k{number:D3}", "all") }) } };
     }
 
-    /// <summary>Where the pairs of a key are is kept beside the newest one, and goes into the history when there are many, or one is large.</summary>
+    /// <summary>
+    /// A key's version chain is stored with its latest version, and moves to the history when it is long or a version is large.
+    /// </summary>
     [Fact]
     public void Keys_with_many_versions_read_as_the_model_says()
     {
@@ -150,7 +155,7 @@ public abstract partial class ReplicaTests(bool onDisk)
                 history.WriteBatch(batch);
             }
 
-            // The copy has the records alone: what a batch knew of superseded pairs it must find out for itself.
+            // The copy gets only the records, so it must look up the superseded versions that the batch knew.
             foreach (var (index, record) in history.Records)
             {
                 copy.Apply(index, LogRecord.Decode(record));
@@ -235,8 +240,8 @@ public abstract partial class ReplicaTests(bool onDisk)
     [Fact]
     public void Etcd_own_find_a_put_behind_a_delete_of_its_key_at_one_revision_survives_a_compaction_at_that_revision()
     {
-        // etcd keys what it keeps by the revision alone and loses the put's record; here latest and history are keyed by
-        // (key, mod revision) and a compaction removes only what an event up to it has superseded: not the last entry.
+        // etcd keys its entries by revision alone, and loses the put's record. Granary keys the latest and history entries by (key, mod
+        // revision), and a compaction removes only versions superseded by an event up to it, never the last entry.
         using var place = new StorePlace(onDisk);
         using var replica = new Replica(place.Open());
         var history = new History(replica);

@@ -34,7 +34,7 @@ public sealed class RocksReplicaTests() : ReplicaTests(onDisk: true)
 
                 if (i == crashAt)
                 {
-                    // What is on disk now is what a SIGKILL leaves: memtables are gone.
+                    // The files on disk now are what a SIGKILL would leave: the memtables are lost.
                     CopyFiles(place.StoreDirectory, copy.StoreDirectory);
                 }
             }

@@ -8,7 +8,9 @@ using Granary.Storage.Stores.Memory;
 
 namespace Granary.Storage.Tests;
 
-/// <summary>A scan can be left in bounded time also where hardly anything of what is stored is a pair of the state that it reads.</summary>
+/// <summary>
+/// A scan can be interrupted in bounded time, even if almost none of the stored entries belong to the state that it reads.
+/// </summary>
 public sealed class ScanStepTests : IDisposable
 {
     private const int Keys = 5000;

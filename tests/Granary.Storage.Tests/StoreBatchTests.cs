@@ -5,7 +5,7 @@ using Granary.Storage.Stores.Rocks;
 
 namespace Granary.Storage.Tests;
 
-/// <summary>RocksDB gets a batch in another order than it was made in: it comes to the same.</summary>
+/// <summary>RocksDB receives a batch's operations in a different order than they were added, with the same result.</summary>
 public sealed class StoreBatchTests
 {
     private static readonly Family[] Some = [Family.Latest, Family.History, Family.Meta];

@@ -8,7 +8,7 @@ using Granary.Storage.Stores.Rocks;
 
 namespace Granary.Storage.Tests;
 
-/// <summary>A cursor stops among very many deleted keys, and goes on from there as if it had not.</summary>
+/// <summary>A cursor pauses among very many deleted keys, and resumes as if it had not.</summary>
 public sealed class StoreCursorTests
 {
     private const int Keys = 100_000;
@@ -139,7 +139,7 @@ public sealed class StoreCursorTests
         store.Write(batch);
     }
 
-    /// <summary>Seeks a key at each number, goes on at each -1, and in the end to the last entry.</summary>
+    /// <summary>Seeks to the key at each number, advances at each -1, and finally walks to the last entry.</summary>
     private static void Walk(IStoreSnapshot snapshot, IStoreSnapshot expected, int[] moves)
     {
         using var cursor = snapshot.Scan(Family.Latest, Key(5), Key(700));
@@ -149,7 +149,7 @@ public sealed class StoreCursorTests
         {
             if (move >= 0)
             {
-                // Behind a pause as well: a new seek forgets the one that was under way.
+                // Also after a pause: a new seek discards the one in progress.
                 cursor.TrySeek(Key(move / 2));
                 Same(cursor.Seek(Key(Math.Max(5, move))), model.Seek(Key(Math.Max(5, move))));
             }

@@ -5,10 +5,10 @@ using Granary.Storage.Stores.Rocks;
 
 namespace Granary.Storage.Tests;
 
-/// <summary>A store of either kind in a place of its own, gone when disposed.</summary>
+/// <summary>A store of either kind in its own location, which is deleted on disposal.</summary>
 public sealed class StorePlace(bool onDisk) : IDisposable
 {
-    // So small that a short history is partly in RocksDB, and partly in front of it.
+    // So small that a short history is partly in RocksDB and partly in the tables in front of it.
     private const int TableBytes = 4 << 10;
 
     private readonly string _directory = Path.Combine(Path.GetTempPath(), "granary-store-" + Guid.NewGuid().ToString("N"));

@@ -7,7 +7,7 @@ using Granary.Storage.Stores.Rocks;
 
 namespace Granary.Storage.Tests;
 
-/// <summary>What is read from the cache in front of RocksDB is what a snapshot has, whatever is written meanwhile.</summary>
+/// <summary>The cache in front of RocksDB returns what a snapshot contains, regardless of concurrent writes.</summary>
 public sealed class ValueCacheTests
 {
     private const long CacheBytes = 256 << 10;
@@ -47,7 +47,7 @@ public sealed class ValueCacheTests
         Assert.True((await Task.WhenAll(readers)).Sum() > 100, "hardly anything was read");
         Assert.True(written > 100, "hardly anything was written");
 
-        // All keys have the number of the write, and each tenth write is one without them.
+        // Each write sets all keys to its number, except every tenth write, which does not touch them.
         void Write(int number)
         {
             using var batch = store.CreateBatch();
@@ -103,7 +103,7 @@ public sealed class ValueCacheTests
         {
             Assert.Throws<RocksException>(() => Apply(store, step));
 
-            // As a snapshot would ask that is taken behind the next write.
+            // Reads as a snapshot taken after the next write would.
             Assert.False(store.Cache!.TryRead(Key(step.Key), upTo: long.MaxValue, 0, static (value, _) => value.ToArray(), out _));
         }
     }
@@ -212,7 +212,7 @@ public sealed class ValueCacheTests
         }
         else if (step.Kind == 'm')
         {
-            // Some of many, and one that is put again by the same write.
+            // Deletes some of many keys, including one that the same write puts again.
             batch.DeleteRange(Family.Latest, Key(step.Key), "key:"u8);
             batch.Put(Family.Latest, Key(1), [1]);
         }

@@ -35,7 +35,7 @@ internal sealed class AuditGrain([PersistentState("audit", "PubSubStore")] IPers
 
     public async Task OnNextAsync(Commit item, StreamSequenceToken? token = null)
     {
-        // A commit comes at least once: what was noted before is passed over.
+        // Delivery is at least once, so commits that were already recorded are skipped.
         if (item.Revision > state.State.LastRevision)
         {
             state.State.Notes.AddRange(item.Events.Select(change => $"{item.Revision} {change.Kv.Key.ToStringUtf8()}"));

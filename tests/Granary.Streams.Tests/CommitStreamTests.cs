@@ -11,12 +11,12 @@ using Orleans.TestingHost;
 
 namespace Granary.Streams.Tests;
 
-/// <summary>Any grain follows the keyspace by the ordinary streams of Orleans, from any revision that is not compacted.</summary>
+/// <summary>Any grain can subscribe to the keyspace through ordinary Orleans streams, from any revision that is not compacted.</summary>
 public sealed class CommitStreamTests : IAsyncLifetime
 {
     private static readonly TimeSpan Generous = TimeSpan.FromSeconds(60);
 
-    // A feed of next to nothing: whoever comes late reads from the store.
+    // A tiny feed, so that a late subscriber reads from the store.
     private readonly Replica _replica = new(new MemoryStore(), feedBytes: 4096);
     private readonly AppliedLog _log;
     private InProcessTestCluster? _cluster;
@@ -151,7 +151,7 @@ public sealed class CommitStreamTests : IAsyncLifetime
             return Task.CompletedTask;
         });
 
-        // When the agent takes it up is Orleans' business: what is put until then may be missed, nothing behind it.
+        // Orleans decides when the agent picks up the subscription. Earlier puts may be missed, but no later one.
         await Eventually.Holds("a hundred came", () => Task.FromResult(PutAndCount() >= 100), Generous, Stop);
         await subscription.UnsubscribeAsync();
         lock (received)

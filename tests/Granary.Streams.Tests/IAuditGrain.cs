@@ -1,18 +1,20 @@
 namespace Granary.Streams.Tests;
 
-/// <summary>A sample of a grain that follows the keyspace: it notes every change of it, in order, and goes on where it was when it comes back.</summary>
+/// <summary>
+/// A sample subscriber to the keyspace. It records every change in order, and resumes from its last revision when it is reactivated.
+/// </summary>
 public interface IAuditGrain : IGrainWithStringKey
 {
-    /// <summary>Follows the commits of its silo from a revision on.</summary>
+    /// <summary>Subscribes to its silo's commits from a revision on.</summary>
     Task Follow(long fromRevision);
 
-    /// <summary>What it has noted, as "revision key".</summary>
+    /// <summary>The recorded changes, as "revision key".</summary>
     Task<List<string>> Notes();
 
-    /// <summary>The type names of the errors that the stream told it.</summary>
+    /// <summary>The type names of the errors that the stream reported.</summary>
     Task<List<string>> Errors();
 
-    /// <summary>How often it was activated, to tell that it was away.</summary>
+    /// <summary>The number of activations, which shows that the grain was deactivated.</summary>
     Task<int> Activations();
 
     Task GoAway();

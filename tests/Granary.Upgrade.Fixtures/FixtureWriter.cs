@@ -3,7 +3,10 @@ using Grpc.Core;
 
 namespace Granary.Upgrade.Fixtures;
 
-/// <summary>Has the build that <see cref="GranaryProgram.UnderTest"/> names write each fixture that it supports, and records the content that it serves.</summary>
+/// <summary>
+/// Makes the build that <see cref="GranaryProgram.UnderTest"/> names write each fixture that it supports, and records the content that it
+/// serves.
+/// </summary>
 internal sealed class FixtureWriter(string commit, string seedSnapshot, CancellationToken cancellationToken)
 {
     private const int KillAttempts = 30;

@@ -22,7 +22,7 @@ internal sealed class Workload(CallInvoker server, CancellationToken cancellatio
     private readonly KV.KVClient _kv = new(server);
     private readonly Lease.LeaseClient _leases = new(server);
 
-    /// <summary>What etcd holds before its snapshot is restored.</summary>
+    /// <summary>Writes the data that etcd holds before its snapshot is restored.</summary>
     public async Task Seed()
     {
         await Accounts.Add(server, Accounts.Root, "root", readablePrefix: null, cancellationToken);
@@ -71,7 +71,7 @@ internal sealed class Workload(CallInvoker server, CancellationToken cancellatio
     }
 
     /// <summary>One transaction with two bulk deletions and enough bytes to trigger the flush. The second deletion covers a key that the transaction puts.</summary>
-    /// <returns>Its revision.</returns>
+    /// <returns>The transaction's revision.</returns>
     public async Task<long> BulkDeletions()
     {
         await Write(Many("bulk/", lease: 0));

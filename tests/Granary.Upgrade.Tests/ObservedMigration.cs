@@ -22,7 +22,7 @@ public sealed class ObservedMigration : IAsyncDisposable
 
     internal string OldDigest { get; }
 
-    /// <summary>Of the store whose content <see cref="ReleasedDataTests"/> compares with the release's.</summary>
+    /// <summary>The digest of the store whose content <see cref="ReleasedDataTests"/> compares with the release's.</summary>
     internal string NewDigest { get; }
 
     /// <summary>Each step, after the <see cref="DataCopy.Layout"/> at that moment.</summary>

@@ -4,7 +4,7 @@ using Granary.Mvcc.Errors;
 
 namespace Granary.Grains.Tests.KeyRanges;
 
-/// <summary>Who may begin a large answer, who waits, and what is given back.</summary>
+/// <summary>Which calls may start a large response, which wait, and how reservations are released.</summary>
 public sealed class ResponseBudgetTests
 {
     private const long Small = ResponseBudget.SmallBytes;
@@ -110,7 +110,7 @@ public sealed class ResponseBudgetTests
                 }
             }
 
-            // Each that is done lets others in, until none is left.
+            // Each completed call admits others, until none is left.
             while (Array.FindIndex(calls, static call => call is { Share.IsTaken: true }) is >= 0 and var done)
             {
                 calls[done]!.Value.Share.Dispose();

@@ -5,7 +5,7 @@ using Granary.Protos;
 
 namespace Granary.Grains.Tests.Leases;
 
-/// <summary>A lease of very many keys: no batch looks through all of them, also when they have been deleted and are still on their way out of the store.</summary>
+/// <summary>No batch scans all keys of a very large lease, even while they are deleted but not yet removed from the store.</summary>
 public sealed class LargeLeaseTests
 {
     private const int Keys = 10_000;

@@ -4,7 +4,7 @@ using Microsoft.Extensions.Time.Testing;
 
 namespace Granary.Grains.Tests.Leases;
 
-/// <summary>The times of leases on a clock that only the test moves.</summary>
+/// <summary>Lease deadlines on a fake clock.</summary>
 public sealed class LeaseTimersTests
 {
     [Fact]
@@ -39,7 +39,7 @@ public sealed class LeaseTimersTests
                         expired.Remove(id);
                         break;
                     case 3:
-                        // Nobody looks: the leases do not age.
+                        // The timers are not polled during a pause, so the leases do not age.
                         var pause = LeaseTimers.PauseThreshold + TimeSpan.FromMilliseconds(seconds * seconds * 100);
                         time.Advance(pause);
                         deadlines = deadlines.ToDictionary(entry => entry.Key, entry => entry.Value + pause);
@@ -70,7 +70,7 @@ public sealed class LeaseTimersTests
                         break;
                 }
 
-                // Until the next one there is no need to look.
+                // No poll is needed before the next deadline.
                 if (deadlines.Count > 0)
                 {
                     Assert.True(timers.UntilNext() is { } until && time.GetUtcNow() + until <= deadlines.Values.Min());
@@ -97,7 +97,7 @@ public sealed class LeaseTimersTests
         Assert.Equal(TimeSpan.FromSeconds(3), timers.Remaining(timers.Find(1)!));
     }
 
-    // A revocation may be answered after the next grant.
+    // A revocation may complete after the next grant.
     [Fact]
     public void What_ends_an_earlier_lease_of_the_same_id_does_not_end_this_one()
     {

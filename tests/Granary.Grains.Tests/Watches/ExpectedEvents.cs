@@ -4,13 +4,13 @@ using FilterType = Granary.Protos.WatchCreateRequest.Types.FilterType;
 
 namespace Granary.Grains.Tests.Watches;
 
-/// <summary>What a watcher is to be told of, as the model knows it.</summary>
+/// <summary>The events that a watcher should receive, according to the model.</summary>
 internal sealed class ExpectedEvents(ModelStore model)
 {
-    /// <summary>The watcher was told of all that it asked for, in order, once, and of no progress too early.</summary>
-    /// <param name="told">All that its stream was sent.</param>
-    /// <param name="id">The watcher.</param>
-    /// <param name="created">What it asked for, and the revision from which on.</param>
+    /// <summary>Checks that the watcher received all matching events once and in order, and no premature progress notification.</summary>
+    /// <param name="told">All responses on the watcher's stream.</param>
+    /// <param name="id">The watch ID.</param>
+    /// <param name="created">The create request, and the start revision.</param>
     public void MustBeTold(List<WatchResponse> told, long id, (WatchCreateRequest Request, long Start) created)
     {
         var (request, start) = created;
@@ -65,7 +65,7 @@ internal sealed class ExpectedEvents(ModelStore model)
             Assert.True(next == expected.Count, $"watcher {id} was told of {next} of {expected.Count} revisions");
         }
 
-        // Read at the compacted revision, where only the last change of each key is left, a filter may leave nothing of it.
+        // At the compacted revision only the last change of each key remains, so a filter may leave no event.
         void PassOverWhatIsGone(long before)
         {
             while (next < expected.Count && expected[next].Key < before && expected[next].Key <= model.CompactedRevision
@@ -84,7 +84,7 @@ internal sealed class ExpectedEvents(ModelStore model)
         }
     }
 
-    /// <summary>Puts fragments together as etcd's client does: those of one response come next to each other.</summary>
+    /// <summary>Reassembles fragments as etcd's client does: the fragments of one response are consecutive.</summary>
     private static List<WatchResponse> Whole(List<WatchResponse> received)
     {
         var whole = new List<WatchResponse>();
@@ -93,7 +93,7 @@ internal sealed class ExpectedEvents(ModelStore model)
         {
             if (parts is not null && response is { Canceled: true } && response.WatchId == parts.WatchId)
             {
-                // The client has left, or the rest is compacted.
+                // The client has disconnected, or the rest is compacted.
                 parts = null;
             }
 
@@ -135,7 +135,7 @@ internal sealed class ExpectedEvents(ModelStore model)
         var revision = expected[0].Revision;
         if (received.Count < expected.Count)
         {
-            // Read at the compacted revision, where only the last change of each key is left.
+            // At the compacted revision only the last change of each key remains.
             Assert.True(revision <= model.CompactedRevision);
             expected = [.. expected.Where(IsLastOfItsKey)];
         }

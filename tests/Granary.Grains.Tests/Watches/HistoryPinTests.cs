@@ -3,7 +3,7 @@ using Microsoft.Extensions.Time.Testing;
 
 namespace Granary.Grains.Tests.Watches;
 
-/// <summary>How long compacted history stays for watchers that are owed it.</summary>
+/// <summary>How long a pending catch-up pins compacted history.</summary>
 public sealed class HistoryPinTests
 {
     private static readonly TimeSpan PinTimeout = TimeSpan.FromSeconds(10);

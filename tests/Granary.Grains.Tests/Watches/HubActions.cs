@@ -13,7 +13,7 @@ internal sealed record ApplyDeferredAction(int Changes);
 
 internal sealed record DeliverAction(int Count, int Skip);
 
-// A start revision may be told as a distance to the present, so that past, present and future are all met; 4 means "now".
+// A start revision may be relative to the current one, so that past, present and future are all covered. 4 means "now".
 internal sealed record CreateAction(int Stream, WatchCreateRequest Request, bool IsRelative = false);
 
 internal sealed record CancelAction(int Stream, int Id);

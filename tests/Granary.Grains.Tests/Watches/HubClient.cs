@@ -3,7 +3,7 @@ using Granary.Protos;
 
 namespace Granary.Grains.Tests.Watches;
 
-/// <summary>One who has a watch stream: what it asked for and what it was sent.</summary>
+/// <summary>The client of a watch stream, with its requests and the responses that it was sent.</summary>
 internal sealed class HubClient(int capacityBytes)
 {
     public WatchSendBuffer SendBuffer { get; } = new(capacityBytes, requiresLeader: false);

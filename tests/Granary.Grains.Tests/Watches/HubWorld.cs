@@ -95,7 +95,7 @@ internal sealed class HubWorld : IDisposable
         }
     }
 
-    /// <summary>The stream delivers all, the clients read all, nobody is behind any more.</summary>
+    /// <summary>Runs until the stream has delivered everything, the clients have read everything, and no watcher lags.</summary>
     public void Settle()
     {
         if (_pass is not null)
@@ -167,7 +167,7 @@ internal sealed class HubWorld : IDisposable
         {
             if (CommitReader.Read(_store.Replica, _cursor, count) is not { } commits)
             {
-                // Compacted: the stream goes on at the oldest revision that there is.
+                // After a compaction, the stream resumes at the oldest available revision.
                 _cursor = _store.Replica.State.CompactedRevision;
                 continue;
             }

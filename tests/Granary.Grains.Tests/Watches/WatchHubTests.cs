@@ -79,7 +79,7 @@ public sealed class WatchHubTests
         world.Do(new WriteAction(new PutRequest { Key = Key("k50"), Value = Key("again") }));
         world.Do(new DeliverAction(int.MaxValue, 0));
 
-        // Whoever watches elsewhere is not even behind.
+        // Watchers of other keys do not lag at all.
         Assert.Equal(3, world.PinningCount);
         world.Do(new CompactAction(0));
         world.Do(new ApplyDeferredAction(1000));
@@ -116,13 +116,13 @@ public sealed class WatchHubTests
         world.Do(new ApplyDeferredAction(1000));
         world.Do(new ReclaimAction(1000));
 
-        // The first one of the pass goes before it is read.
+        // The first watcher of the pass is canceled before its events are read.
         world.Do(new BeginPassAction());
         world.Do(new CancelAction(1, 0));
         world.Do(new CancelAction(1, 1));
         world.Do(new EndPassAction());
 
-        // It finds the stream taken by another one's fragments.
+        // This watcher finds the stream occupied by another watcher's fragments.
         world.Do(new WriteAction(new PutRequest { Key = Key("other") }));
         world.Do(new DeliverAction(int.MaxValue, 0));
         Assert.Equal(2, world.PinningCount);
@@ -160,7 +160,7 @@ public sealed class WatchHubTests
     [Fact]
     public void Etcd_17529_a_thousand_watchers_of_one_stream_that_nobody_reads_lose_nothing()
     {
-        // An outlet that is full turns events away: the watcher then reads them again from history, so nothing is ever dropped.
+        // A full send buffer rejects events. The watcher then reads them from history, so none is dropped.
         using var world = new HubWorld();
         for (var i = 0; i < 1000; i++)
         {
@@ -181,7 +181,7 @@ public sealed class WatchHubTests
     [Fact]
     public void Etcd_15220_progress_never_overtakes_events_that_are_still_queued()
     {
-        // Progress goes into the same outlet as the events before it, and only when nobody on the stream is behind.
+        // Progress goes into the same send buffer as the events before it, and only when no watcher on the stream lags.
         using var world = new HubWorld();
         world.Do(new CreateAction(1, new WatchCreateRequest { Key = Key("k"), ProgressNotify = true }));
         for (var i = 0; i < 200; i++)
@@ -201,7 +201,7 @@ public sealed class WatchHubTests
     [Fact]
     public void Etcd_17247_what_a_txn_changed_is_told_once_however_often_it_is_delivered_and_read()
     {
-        // Events are made in one place, from the commit; a delivery that comes again is known by its revision.
+        // Events are created in one place, from the commit. A repeated delivery is recognized by its revision.
         using var world = new HubWorld();
         world.Do(new CreateAction(2, new WatchCreateRequest { Key = Key("a"), RangeEnd = Key("z") }));
         world.Do(new WriteAction(new TxnRequest

@@ -4,7 +4,7 @@ using Granary.Protos;
 
 namespace Granary.Grains.Tests.Watches;
 
-/// <summary>What a watcher costs. The whole process is measured, so nothing else may be at work in it.</summary>
+/// <summary>The memory of a watcher. The whole process is measured, so nothing else may run in it.</summary>
 [Collection(Alone)]
 public sealed class WatcherMemoryTests
 {

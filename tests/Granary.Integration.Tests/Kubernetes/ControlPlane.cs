@@ -6,8 +6,8 @@ using System.Text.Json;
 namespace Granary.Integration.Tests.Kubernetes;
 
 /// <summary>
-/// Kubernetes' control plane as it is released: the API server, the controllers and the scheduler. Where it wants an etcd it gets a Granary.
-/// There are no machines behind it: a node is only written down, and nothing runs what is scheduled to it.
+/// The released Kubernetes control plane (API server, controller manager and scheduler), with Granary in place of etcd. There are no
+/// machines: a node is only an API object, and nothing runs the pods scheduled to it.
 /// </summary>
 internal sealed class ControlPlane : IAsyncDisposable
 {
@@ -48,8 +48,8 @@ internal sealed class ControlPlane : IAsyncDisposable
     public HttpClient Http { get; }
 
     /// <summary>Starts all three, and returns when the API server is ready.</summary>
-    /// <param name="store">The API server's flags that say where its store is.</param>
-    /// <param name="cancellationToken">Gives up.</param>
+    /// <param name="store">The API server's flags that locate its store.</param>
+    /// <param name="cancellationToken">A token that cancels the operation.</param>
     public static async Task<ControlPlane> Start(string[] store, CancellationToken cancellationToken)
     {
         var plane = new ControlPlane(await Repository.Tool("get-kubernetes", cancellationToken), Directory.CreateTempSubdirectory("granary-kubernetes-").FullName);
@@ -66,14 +66,14 @@ internal sealed class ControlPlane : IAsyncDisposable
         }
     }
 
-    /// <summary>Runs kubectl to its end; returns what it printed.</summary>
-    /// <exception cref="InvalidOperationException">It ended otherwise than well; the message has what it said.</exception>
+    /// <summary>Runs kubectl to completion, and returns its output.</summary>
+    /// <exception cref="InvalidOperationException">kubectl failed. The message includes its output.</exception>
     public Task<string> Kubectl(CancellationToken cancellationToken, params string[] arguments) => Kubectl("", arguments, cancellationToken);
 
-    /// <summary>Makes objects, of which each is a JSON document.</summary>
+    /// <summary>Creates objects from JSON documents.</summary>
     public Task Create(string objects, CancellationToken cancellationToken) => Kubectl(objects, ["create", "-f", "-"], cancellationToken);
 
-    /// <summary>How many objects there are of what kubectl is asked to get.</summary>
+    /// <summary>The number of objects that <c>kubectl get</c> returns for the arguments.</summary>
     public async Task<int> Count(CancellationToken cancellationToken, params string[] arguments) =>
         (await Kubectl(cancellationToken, ["get", "--output=name", .. arguments])).Split('\n', StringSplitOptions.RemoveEmptyEntries).Length;
 
@@ -164,7 +164,7 @@ internal sealed class ControlPlane : IAsyncDisposable
             """,
             cancellationToken);
 
-        // Each is alone, and no kubelet says that a node is still there.
+        // Each component has a single instance, and no kubelet sends node heartbeats.
         Run("kube-controller-manager", [$"--kubeconfig={ConfigurationFile}", "--secure-port=0", "--leader-elect=false", "--node-monitor-grace-period=24h"]);
         Run("kube-scheduler", [$"--kubeconfig={ConfigurationFile}", "--secure-port=0", "--leader-elect=false"]);
     }

@@ -5,7 +5,7 @@ using System.Net.Http.Json;
 
 namespace Granary.Integration.Tests.Kubernetes;
 
-/// <summary>Kubernetes on three silos, of which the leader is killed.</summary>
+/// <summary>Kubernetes on a three-member cluster whose leader is killed.</summary>
 public sealed class FailoverTests : IntegrationTest
 {
     private const int Kills = 2;
@@ -46,7 +46,7 @@ public sealed class FailoverTests : IntegrationTest
             return Eventually.Holds("more are created", () => Task.FromResult(created.Count > before + 50), Generous, Stop);
         }
 
-        // Creates one after the other, each until it is there.
+        // Creates objects sequentially, retrying each until it exists.
         async Task Write(int writer)
         {
             for (var number = 0; !ending.IsCancellationRequested; number++)

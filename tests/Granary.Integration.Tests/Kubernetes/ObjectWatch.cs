@@ -4,7 +4,7 @@ using System.Text.Json;
 
 namespace Granary.Integration.Tests.Kubernetes;
 
-/// <summary>One watch of the API server, as a controller has it: a request whose answer goes on, a line for each event.</summary>
+/// <summary>A watch on the API server, as a controller makes it: a streaming response with one line for each event.</summary>
 internal sealed class ObjectWatch : IAsyncDisposable
 {
     private readonly CancellationTokenSource _end;
@@ -13,10 +13,10 @@ internal sealed class ObjectWatch : IAsyncDisposable
 
     private ObjectWatch(CancellationToken cancellationToken) => _end = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
 
-    /// <summary>What has come so far, in its order.</summary>
+    /// <summary>The events received so far, in order.</summary>
     public IReadOnlyCollection<(string Type, string Name)> Events => _events;
 
-    /// <summary>Begins to watch objects that are not there yet.</summary>
+    /// <summary>Starts watching objects that do not exist yet.</summary>
     public static async Task<ObjectWatch> Start(ControlPlane kubernetes, string path, CancellationToken cancellationToken)
     {
         var watch = new ObjectWatch(cancellationToken);
@@ -27,7 +27,7 @@ internal sealed class ObjectWatch : IAsyncDisposable
         {
             var answer = await kubernetes.Http.GetAsync(new Uri($"{path}?watch=1", UriKind.Relative), HttpCompletionOption.ResponseHeadersRead, cancellationToken);
 
-            // So it answers while it reads what there is of a new kind.
+            // The API server responds with this while it is loading a new kind of object.
             if (answer.StatusCode == HttpStatusCode.TooManyRequests)
             {
                 answer.Dispose();

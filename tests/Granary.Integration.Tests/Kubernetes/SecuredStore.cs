@@ -1,6 +1,6 @@
 namespace Granary.Integration.Tests.Kubernetes;
 
-/// <summary>Kubernetes on one Granary, which it reaches by TLS with a certificate of its own, as kubeadm sets it up.</summary>
+/// <summary>Kubernetes on one Granary, which it reaches over TLS with a client certificate, as kubeadm sets it up.</summary>
 public sealed class SecuredStore : IAsyncLifetime
 {
     private readonly string _directory = Directory.CreateTempSubdirectory("granary-tls-").FullName;
@@ -30,7 +30,7 @@ public sealed class SecuredStore : IAsyncLifetime
             stop);
     }
 
-    /// <summary>Asks the Granary itself.</summary>
+    /// <summary>Runs etcdctl directly against Granary.</summary>
     public Task<Tool> Etcdctl(CancellationToken cancellationToken, params string[] arguments) =>
         Tool.Etcdctl(_address, _authority, _client, cancellationToken, arguments);
 

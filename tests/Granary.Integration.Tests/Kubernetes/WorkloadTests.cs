@@ -1,6 +1,6 @@
 namespace Granary.Integration.Tests.Kubernetes;
 
-/// <summary>What people do with Kubernetes, where a Granary is its store.</summary>
+/// <summary>Common Kubernetes operations, with Granary as the store.</summary>
 public sealed class WorkloadTests(SecuredStore store) : IntegrationTest, IClassFixture<SecuredStore>
 {
     private const int Jobs = 40;
@@ -26,7 +26,7 @@ public sealed class WorkloadTests(SecuredStore store) : IntegrationTest, IClassF
         await Kubectl("delete", "deployment", "web", "--namespace=shop");
         await Eventually.Holds("what the deployment made is gone", async () => await Count("replicasets") == 0, Generous, Stop);
 
-        // On a real node a kubelet would say that they have ended.
+        // On a real node, a kubelet would report that the pods have terminated.
         await Kubectl("delete", "pods", "--namespace=shop", "--all", "--force", "--grace-period=0");
         await Kubectl("delete", "namespace", "shop");
         var left = await store.Etcdctl(Stop, "get", "/registry/", "--prefix", "--keys-only");

@@ -3,7 +3,7 @@ using System.Text.Json;
 
 namespace Granary.Integration.Tests.Patroni;
 
-/// <summary>One machine of a highly available PostgreSQL: a Patroni, and the database that it keeps.</summary>
+/// <summary>One node of a highly available PostgreSQL: a Patroni process and the database that it manages.</summary>
 internal sealed class PatroniNode : IAsyncDisposable
 {
     private readonly string _home = Directory.CreateTempSubdirectory("granary-patroni-").FullName;
@@ -19,9 +19,9 @@ internal sealed class PatroniNode : IAsyncDisposable
         _http = new HttpClient { BaseAddress = new Uri($"http://127.0.0.1:{_port}"), Timeout = TimeSpan.FromSeconds(10) };
     }
 
-    /// <param name="name">Its own.</param>
-    /// <param name="stores">The hosts and ports of what it takes for an etcd.</param>
-    /// <param name="cancellationToken">Gives up.</param>
+    /// <param name="name">The node's name.</param>
+    /// <param name="stores">The hosts and ports that Patroni uses as etcd.</param>
+    /// <param name="cancellationToken">A token that cancels the operation.</param>
     public static async Task<PatroniNode> Start(string name, IEnumerable<string> stores, CancellationToken cancellationToken)
     {
         var node = new PatroniNode(name);
@@ -37,7 +37,10 @@ internal sealed class PatroniNode : IAsyncDisposable
         }
     }
 
-    /// <summary>What the database is by Patroni's word ("primary", "replica"), and how often another one was made the primary before it; null while nobody answers.</summary>
+    /// <summary>
+    /// The database's role according to Patroni ("primary", "replica"), and its timeline, which advances with each promotion; null while
+    /// Patroni does not respond.
+    /// </summary>
     public async Task<(string Role, int Timeline)?> State(CancellationToken cancellationToken)
     {
         try
@@ -54,8 +57,8 @@ internal sealed class PatroniNode : IAsyncDisposable
         }
     }
 
-    /// <summary>Waits until it is so, as <see cref="State"/> tells it.</summary>
-    /// <exception cref="InvalidOperationException">Patroni has ended; the message has its log.</exception>
+    /// <summary>Waits until <see cref="State"/> reports this role and timeline.</summary>
+    /// <exception cref="InvalidOperationException">Patroni has exited. The message includes its log.</exception>
     public Task Becomes(string role, int timeline, CancellationToken cancellationToken) => Eventually.Holds(
         $"{_name} is {role} of timeline {timeline}",
         async () => _patroni is { HasExited: false }
@@ -68,10 +71,10 @@ internal sealed class PatroniNode : IAsyncDisposable
     public Task<object?> Execute(string sql, CancellationToken cancellationToken) =>
         PostgresServer.Execute($"Host=127.0.0.1;Port={_databasePort};Username=postgres;Database=postgres", sql, cancellationToken);
 
-    /// <summary>Ends both at once, as a loss of power does.</summary>
+    /// <summary>Kills both processes together, as a power failure would.</summary>
     public async Task Kill(CancellationToken cancellationToken)
     {
-        // The database holds Patroni's output open, so that one is waited for after both have their signal.
+        // The database holds Patroni's output open, so Patroni is awaited only after both have been signaled.
         var patroni = _patroni?.Kill(cancellationToken) ?? Task.CompletedTask;
         var file = Path.Combine(DataDirectory, "postmaster.pid");
         if (File.Exists(file) && int.TryParse(File.ReadLines(file).First(), CultureInfo.InvariantCulture, out var database))

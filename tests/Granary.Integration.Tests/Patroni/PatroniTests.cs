@@ -1,6 +1,6 @@
 namespace Granary.Integration.Tests.Patroni;
 
-/// <summary>Patroni as Debian has it keeps a PostgreSQL and its standby by what stands in three silos.</summary>
+/// <summary>Debian's Patroni manages a PostgreSQL primary and standby, using a three-member cluster as its store.</summary>
 public sealed class PatroniTests : IntegrationTest
 {
     [Fact]
@@ -15,7 +15,7 @@ public sealed class PatroniTests : IntegrationTest
         await one.Execute("CREATE TABLE orders AS SELECT 1 AS number", Stop);
         await Eventually.Holds("the standby has the table", async () => await two.Execute("SELECT count(*) FROM pg_tables WHERE tablename = 'orders'", Stop) is 1L, Generous, Stop);
 
-        // Patroni writes its lease's key anew, or what the primary has written, to whoever leads now.
+        // Patroni then rewrites its leased key, or the primary's position, through the new leader.
         await (await silos.AwaitLeader(Generous, Stop)).Kill(Stop);
         var survivor = silos.Servers.First(static silo => silo.IsRunning);
         var before = await Status(survivor);

@@ -15,7 +15,7 @@ using Microsoft.Extensions.Logging.Abstractions;
 
 namespace Granary.Log.Tests.Commits;
 
-/// <summary>What the log promises its callers when it goes well and when the disk does not.</summary>
+/// <summary>The commit log's guarantees, with a healthy disk and a failing one.</summary>
 public sealed class CommitLogTests : IDisposable
 {
     private readonly LogDirectory _directory = new();
@@ -24,7 +24,7 @@ public sealed class CommitLogTests : IDisposable
     private volatile bool _failing;
     private volatile DiskCapacity _room = DiskCapacity.Writes;
 
-    // From this revision on there is room for compactions alone.
+    // From this revision on, there is disk space only for compactions.
     private long _fullFrom = long.MaxValue;
 
     public CommitLogTests() => _replica = new Replica(_store) { HasSpaceForHistory = () => Capacity != DiskCapacity.Compactions, MayRemove = _ => true };
@@ -54,7 +54,7 @@ public sealed class CommitLogTests : IDisposable
         Assert.Equal(_replica.State with { Ranges = null }, again.State with { Ranges = null });
     }
 
-    // Else a read here, which goes by what can be seen here, would be older than one that has ended where it was shown.
+    // Otherwise a read here, which uses the locally visible state, could be older than one that has already completed on a follower.
     [Fact]
     public async Task What_is_durable_is_shown_to_others_as_soon_as_it_can_be_seen_here_and_no_sooner()
     {
@@ -122,7 +122,7 @@ public sealed class CommitLogTests : IDisposable
         _failing = true;
         var errors = await Task.WhenAll(Enumerable.Range(0, 10).Select(i => Assert.ThrowsAsync<EtcdException>(() => log.Append(Puts(1, prefix: $"{i}/")))));
 
-        // The first group may have reached the disk, so its outcome is unknown; what came behind it was never written.
+        // The first group may have reached the disk, so its outcome is unknown; later batches were never written.
         Assert.Contains(errors, error => error.OutcomeUnknown && error.Error == EtcdError.Timeout);
         Assert.All(errors, error => Assert.True(error.OutcomeUnknown || error.Error == EtcdError.Stopped));
         Assert.Contains(FaultyFiles.Cause, log.Failure, StringComparison.Ordinal);
@@ -211,7 +211,7 @@ public sealed class CommitLogTests : IDisposable
         await log.Compact(3, Caller.Server);
         Assert.Equal(3, _replica.State.CompactedRevision);
 
-        // Who wants a deletion is not asked here for its size: puts are refused before they come this far.
+        // The commit log does not check a deletion's size: puts are rejected before they get this far.
         _room = DiskCapacity.Deletions;
         Assert.NotNull(log.Shortage);
         Assert.Equal(AppendOutcome.Committed, await log.Append(Puts(1)));
@@ -219,7 +219,7 @@ public sealed class CommitLogTests : IDisposable
         Assert.Null(log.Shortage);
     }
 
-    // What a deletion moves to the history takes room, which there is only once it has been removed.
+    // Moving deleted key-values to the history takes disk space, which becomes available only once they are removed.
     [Fact]
     public async Task Without_any_room_a_large_deletion_ends_once_it_is_compacted()
     {
@@ -253,20 +253,20 @@ public sealed class CommitLogTests : IDisposable
         var fails = false;
         using var log = Open(new FaultyFiles((call, path) =>
         {
-            // Spare ones are flushed at any time.
+            // Spare segments can be flushed at any time.
             if (call != FileCall.Flush || !path.EndsWith(SegmentFile.Extension, StringComparison.Ordinal) || !_failing)
             {
                 return false;
             }
 
-            // The first one goes well, and takes its time.
+            // The first flush succeeds, but slowly.
             isFlushing.Set();
             mayFlush.Wait(TestContext.Current.CancellationToken);
             return Interlocked.Exchange(ref fails, true);
         }));
         await log.Append(Puts(3));
 
-        // Both compactions are of one group, since they come while another one is flushed.
+        // Both compactions are in one group, because they arrive while another group is being flushed.
         mayFlush.Reset();
         _failing = true;
         var put = log.Append(Puts(1));

@@ -3,7 +3,7 @@ using Granary.Storage.Stores.Memory;
 
 namespace Granary.Log.Tests.Commits;
 
-/// <summary>A store in memory that takes nothing while the test says that its disk is full.</summary>
+/// <summary>An in-memory store that rejects writes while the test marks its disk as full.</summary>
 internal sealed class FillingStore : IStore
 {
     private readonly MemoryStore _store = new();
@@ -11,7 +11,7 @@ internal sealed class FillingStore : IStore
 
     public volatile bool IsFull;
 
-    /// <summary>There is room for what is written, and none for a flush.</summary>
+    /// <summary>There is space for writes, but not for a flush.</summary>
     public volatile bool CannotFlush;
 
     public int Refusals => Volatile.Read(ref _refusals);

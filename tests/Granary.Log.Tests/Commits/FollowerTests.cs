@@ -8,7 +8,7 @@ using Microsoft.Extensions.Logging.Abstractions;
 
 namespace Granary.Log.Tests.Commits;
 
-/// <summary>What a replica that follows makes of records that it cannot take, or for which there is no room.</summary>
+/// <summary>How a follower's replica handles records that it cannot apply, or has no disk space for.</summary>
 public sealed class FollowerTests : IDisposable
 {
     private readonly FillingStore _store = new();
@@ -29,7 +29,7 @@ public sealed class FollowerTests : IDisposable
     {
         Assert.True(_follower.Take(0, 1, [Record(2, Put("a", 2))]));
 
-        // The last change is of a pair that this replica has not.
+        // The last change refers to a version that this replica does not have.
         var torn = Record(4, Put("b", 4), Put("c", 4) with { PreviousModRevision = 3 });
         Assert.Throws<InvalidOperationException>(() => _follower.Take(0, 2, [Record(3, Put("a", 3) with { PreviousModRevision = 2 }), torn]));
         Assert.Throws<InvalidOperationException>(() => _follower.Read((after, _, replay) => replay(after + 1, torn)));
@@ -41,7 +41,7 @@ public sealed class FollowerTests : IDisposable
     [Fact]
     public async Task It_goes_on_though_there_is_no_room_to_flush_what_it_has_taken()
     {
-        // Each is a half of what is flushed at a time.
+        // Each value is half of the flush threshold.
         var value = ByteString.CopyFrom(new byte[33 << 20]);
         _store.CannotFlush = true;
         Assert.True(_follower.Take(0, 1, [.. Enumerable.Range(2, 4).Select(revision => Record(revision, Put($"k{revision}", revision, value)))]));

@@ -3,7 +3,10 @@ using Granary.Storage.Replicas;
 
 namespace Granary.Log.Tests.Commits;
 
-/// <summary>Keeps nothing, and notes what was durable and what others were allowed to show, with what the replica showed then.</summary>
+/// <summary>
+/// A log that stores nothing. It records what was durable and what followers were allowed to publish, along with what the replica had
+/// published at the time.
+/// </summary>
 internal sealed class ShownRecords(Replica replica) : IRecordLog
 {
     private readonly MemoryRecordLog _records = new();
@@ -15,7 +18,7 @@ internal sealed class ShownRecords(Replica replica) : IRecordLog
 
     public long PublishedIndex => Volatile.Read(ref _shown);
 
-    /// <summary>Whether others were ever allowed to show what could not be seen here.</summary>
+    /// <summary>Whether followers were ever allowed to publish a record that was not yet visible here.</summary>
     public bool WasAhead { get; private set; }
 
     public int MaxRecordBytes => _records.MaxRecordBytes;

@@ -14,7 +14,9 @@ internal enum FileCall
 }
 
 /// <summary>Real files on which the test makes calls fail, and whose flushes cost nothing.</summary>
-/// <param name="fails">Asked before each call with the name that the file has then; a failing write leaves its first half behind.</param>
+/// <param name="fails">
+/// Called before each operation with the file's current name. A failing write leaves its first half in the file.
+/// </param>
 internal sealed class FaultyFiles(Func<FileCall, string, bool> fails) : ILogFiles
 {
     public const string Cause = "injected fault";

@@ -1,6 +1,6 @@
 namespace Granary.Log.Tests.Embedded;
 
-/// <summary>A directory of its own for one test's log, and whole images of it.</summary>
+/// <summary>A private directory for one test's log, which can be saved and restored as an image.</summary>
 internal sealed class LogDirectory : IDisposable
 {
     public LogDirectory() => Path = Directory.CreateTempSubdirectory("granary-log-").FullName;
@@ -13,7 +13,7 @@ internal sealed class LogDirectory : IDisposable
 
     public IReadOnlyList<string> Named(string pattern) => [.. Directory.EnumerateFiles(Path, pattern).Order(StringComparer.Ordinal)];
 
-    /// <summary>All files by name, but for the lock, which an open log holds.</summary>
+    /// <summary>All files by name, except the lock file, which an open log holds.</summary>
     public SortedDictionary<string, byte[]> Read()
     {
         var image = new SortedDictionary<string, byte[]>(StringComparer.Ordinal);
@@ -46,7 +46,7 @@ internal sealed class LogDirectory : IDisposable
         }
     }
 
-    /// <summary>Gives one file this content. In place: a file system may flush a file that was emptied and written anew.</summary>
+    /// <summary>Overwrites one file in place, because a file system may flush a file that was truncated and rewritten.</summary>
     public void Write(string name, byte[] bytes)
     {
         using var file = File.OpenHandle(System.IO.Path.Combine(Path, name), FileMode.OpenOrCreate, FileAccess.Write);
@@ -57,7 +57,7 @@ internal sealed class LogDirectory : IDisposable
         }
     }
 
-    /// <summary>What a crash would leave to a new process: all that was written, but no lock.</summary>
+    /// <summary>The files that a crash would leave to a new process: everything written, but no lock.</summary>
     public LogDirectory Copy()
     {
         var copy = new LogDirectory();

@@ -2,7 +2,7 @@ using Granary.Log.Segments;
 
 namespace Granary.Log.Tests.Embedded;
 
-/// <summary>What came of opening a changed log. There are no others than these three.</summary>
+/// <summary>The outcome of opening a modified log. These three are the only ones allowed.</summary>
 internal sealed record Outcome(string Kind, string File = "", int Offset = 0)
 {
     public const string Whole = "whole";
@@ -18,7 +18,7 @@ internal sealed record Outcome(string Kind, string File = "", int Offset = 0)
         return new Outcome(replayed.Count == log.Records.Count ? Whole : WithoutLastGroup);
     }
 
-    /// <summary>What a byte flipped at this place must lead to.</summary>
+    /// <summary>The outcome required when the byte at this offset is flipped.</summary>
     public static Outcome OfFlipping(Recorded log, string name, int offset)
     {
         if (offset < SegmentHeader.Bytes)

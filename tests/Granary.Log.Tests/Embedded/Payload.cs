@@ -1,6 +1,6 @@
 namespace Granary.Log.Tests.Embedded;
 
-/// <summary>Records that tell where they come from.</summary>
+/// <summary>Records whose content identifies their origin.</summary>
 internal static class Payload
 {
     public static byte[] Of(int length, int seed)

@@ -3,8 +3,8 @@ using CsCheck;
 namespace Granary.Log.Tests.Embedded;
 
 /// <summary>
-/// A power cut leaves of the writes since the last flush any subset of their sectors. Whatever that is, the log must start, with all
-/// that was acknowledged, in order, and nothing that was not appended.
+/// A power cut preserves any subset of the sectors written since the last flush. For every subset, the log must open with all acknowledged
+/// records in order, and with nothing that was not appended.
 /// </summary>
 public sealed class PowerCutTests
 {
@@ -42,7 +42,7 @@ public sealed class PowerCutTests
                 int before;
                 using (var log = OpenedLog.Open(directory, files: files))
                 {
-                    // Once the spare is there, nothing but this test changes files.
+                    // Once the spare segment exists, only this test changes files.
                     Assert.True(SpinWait.SpinUntil(() => log.Log.ReadySpares >= 1, TimeSpan.FromSeconds(30)));
                     before = files.Count;
                     foreach (var record in records.Skip(1))
@@ -67,7 +67,7 @@ public sealed class PowerCutTests
         var files = new RecordingFiles(directory);
         var staged = new List<byte[]>(records);
 
-        // What is known to be durable, and what was given up, after so many changes to the files.
+        // The durable and the recycled positions after each number of file changes.
         var known = new List<(int Changes, int Durable, int Recycled)> { (files.Count, records.Count, recycled) };
         using (var log = OpenedLog.Open(directory, recycled, files))
         {
@@ -83,7 +83,7 @@ public sealed class PowerCutTests
                 log.Log.Flush();
                 if (random.Next(3) == 0)
                 {
-                    // The state is durable up to here before the log is told so.
+                    // The state is durable up to here before the log is notified.
                     recycled = random.Next(recycled, staged.Count + 1);
                     known.Add((files.Count, staged.Count, recycled));
                     log.Log.Recycle(recycled);

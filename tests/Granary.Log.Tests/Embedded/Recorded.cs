@@ -2,7 +2,7 @@ using Granary.Log.Segments;
 
 namespace Granary.Log.Tests.Embedded;
 
-/// <summary>A log of three segments, the last of them recycled, as bytes; and where in it what stands.</summary>
+/// <summary>The bytes and layout of a log with three segments, the last of which is recycled.</summary>
 internal sealed class Recorded
 {
     private Recorded(SortedDictionary<string, byte[]> image, IReadOnlyList<byte[]> records, long after, int lastGroupRecords)
@@ -28,7 +28,7 @@ internal sealed class Recorded
 
     public int LastGroupRecords { get; }
 
-    /// <summary>Per segment the groups of its present life, the mark included.</summary>
+    /// <summary>For each segment, the groups written since it was last recycled, including the mark.</summary>
     public Dictionary<string, List<GroupExtent>> Groups { get; } = [];
 
     public static Recorded Make(LogDirectory directory, bool endedOrderly)
@@ -39,8 +39,8 @@ internal sealed class Recorded
         long first;
         using (var log = OpenedLog.Open(directory))
         {
-            // Some lives of segments first: all spares then hold groups of this very log. Who recycles before a new one is ready has fewer, and
-            // is given a blank one later.
+            // First recycles segments several times, so that all spares contain groups of this same log. A log that recycles before a new
+            // spare is ready has fewer, and gets a blank one later.
             while (log.Log.LastIndex < 120)
             {
                 log.Append(Payload.Of(random.Next(900), (int)log.Log.LastIndex + 1));
@@ -80,7 +80,7 @@ internal sealed class Recorded
         return new Recorded(image, records, first - 1, LastGroupRecords);
     }
 
-    /// <summary>All of what is in use and some around it; of the bulk that means nothing, a sample.</summary>
+    /// <summary>All offsets in use and some around them, plus a sample of the unused rest.</summary>
     public IEnumerable<int> OffsetsOfInterest(string name)
     {
         for (var offset = 0; offset < Image[name].Length; offset++)
@@ -99,7 +99,7 @@ internal sealed class Recorded
     {
         directory.Write(changedName, changed);
 
-        // A log that could be opened may have left a spare that the image has not.
+        // A log that opened may have left a spare that is not in the image.
         var before = directory.Read();
         try
         {
@@ -139,6 +139,6 @@ internal sealed class Recorded
         return groups;
     }
 
-    /// <summary>Between the end of the body and its own end, a group has padding that nobody reads.</summary>
+    /// <summary>A group has padding between the end of its body and its own end, which is never read.</summary>
     public sealed record GroupExtent(int Start, int BodyEnd, int End, bool IsEndMark);
 }

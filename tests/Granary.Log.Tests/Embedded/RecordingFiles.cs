@@ -3,8 +3,8 @@ using Granary.Log.Segments;
 namespace Granary.Log.Tests.Embedded;
 
 /// <summary>
-/// Real files whose every change is noted, so that a test can make up what a power cut at any moment may have left: all that was
-/// flushed, and of the rest any subset of the sectors that were written.
+/// Real files whose changes are all recorded, so that a test can construct what a power cut at any moment may leave: everything that was
+/// flushed, and any subset of the other written sectors.
 /// </summary>
 internal sealed class RecordingFiles : ILogFiles
 {
@@ -13,11 +13,11 @@ internal sealed class RecordingFiles : ILogFiles
     private readonly Lock _noting = new();
     private readonly List<Change> _changes = [];
 
-    // Which file has a name now; files keep their number when they are renamed.
+    // The file that each name currently refers to. A file keeps its number when it is renamed.
     private readonly Dictionary<string, int> _numbers = [];
     private int _lastNumber;
 
-    /// <summary>Begins with the files that are there.</summary>
+    /// <summary>Starts with the existing files.</summary>
     public RecordingFiles(LogDirectory directory)
     {
         foreach (var (name, bytes) in directory.Read())
@@ -93,7 +93,7 @@ internal sealed class RecordingFiles : ILogFiles
             }
         }
 
-        // Directories change in order, but how far they got is open since the last flush.
+        // Directory changes persist in order, but any prefix of those since the last flush may have survived.
         var durable = changes.FindLastIndex(change => change is DirectoryFlushed) + 1;
         var names = new Dictionary<string, int>();
         foreach (var change in changes.Take(random.Next(durable, changes.Count + 1)))

@@ -2,7 +2,9 @@ using Granary.Log.Segments;
 
 namespace Granary.Log.Tests.Embedded;
 
-/// <summary>Whatever happens to a file, a log gives back what was durable or refuses, and changes nothing when it refuses.</summary>
+/// <summary>
+/// After any damage to a file, a log either returns what was durable or refuses to open. It changes nothing when it refuses.
+/// </summary>
 public sealed class SegmentLogDamageTests : IDisposable
 {
     private readonly LogDirectory _directory = new();

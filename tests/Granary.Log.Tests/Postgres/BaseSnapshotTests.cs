@@ -11,7 +11,7 @@ using Microsoft.Extensions.Logging.Abstractions;
 
 namespace Granary.Log.Tests.Postgres;
 
-/// <summary>A replica goes on from any base snapshot that is still there, and from none that is not.</summary>
+/// <summary>A replica can resume from any base snapshot that is still retained, and from no other.</summary>
 public sealed class BaseSnapshotTests : IDisposable
 {
     private static readonly string Value = new('v', 100_000);
@@ -37,7 +37,7 @@ public sealed class BaseSnapshotTests : IDisposable
         await PutUntil(async () => await Scalar("SELECT min(index) FROM granary.snapshot") >= leftAt);
         await Eventually.Holds("older records are gone", async () => await Scalar("SELECT min(index) FROM granary.log") > leftBefore, TimeSpan.FromSeconds(60), Stop);
 
-        // Nobody writes any more.
+        // No more writes happen after this.
         await server.Stop(Stop);
         var last = await Scalar("SELECT max(index) FROM granary.log");
         PostgresStart.Seed(database, at, fromScratch: false, NullLogger.Instance, Stop);
@@ -48,7 +48,7 @@ public sealed class BaseSnapshotTests : IDisposable
         PostgresStart.Seed(database, before, fromScratch: true, NullLogger.Instance, Stop);
         Assert.Equal(last, CaughtUp(before));
 
-        // A store that has the next snapshot behind a record, and nothing behind that.
+        // A store with the first snapshot after a record, and nothing later.
         async Task<IStore> SeededBehind(long index)
         {
             await PutUntil(async () => await Scalar("SELECT coalesce(max(index), 0) FROM granary.snapshot") > index);
@@ -84,7 +84,7 @@ public sealed class BaseSnapshotTests : IDisposable
 
     public void Dispose()
     {
-        // The store is open for as long as a replica shows it.
+        // The store stays open as long as a replica uses it.
         _replicas.ForEach(static replica => replica.Dispose());
         _stores.ForEach(static store => store.Dispose());
         Directory.Delete(_directory, recursive: true);

@@ -2,7 +2,9 @@ using Granary.Replication.Engines;
 
 namespace Granary.Log.Tests.Postgres;
 
-/// <summary>Whoever follows gets from the tail what comes behind any record that it still has, and is told when it has it no more.</summary>
+/// <summary>
+/// A follower gets the records after any index that the tail still retains, and is notified when the tail no longer does.
+/// </summary>
 public sealed class RecordTailTests
 {
     private const int RecordBytes = 1 << 20;

@@ -17,18 +17,18 @@ using Orleans.Serialization.Serializers;
 namespace Granary.Server.Tests.Native;
 
 /// <summary>
-/// Finds the generic types that Orleans makes while it runs, which the native compiler cannot see. It has a running silo make the codec and the copier of everything
-/// that can be sent, and looks at what has come of it.
+/// Finds the generic types that Orleans instantiates at run time, which the native compiler cannot see. It has a running silo create the
+/// codec and the copier of everything that can be sent, and inspects the resulting objects.
 /// </summary>
 internal sealed class NativeRoots
 {
     private const BindingFlags Instance = BindingFlags.Instance | BindingFlags.Public | BindingFlags.NonPublic | BindingFlags.DeclaredOnly;
 
-    // Those of the server, and not those of the tests in this process.
+    // The server's assemblies, excluding those of the tests in this process.
     private static readonly HashSet<Assembly> Parts =
         [.. typeof(GranaryHost).Assembly.GetCustomAttributes<ApplicationPartAttribute>().Select(static part => Assembly.Load(part.AssemblyName))];
 
-    // The container's stand-ins for these are gone from a codec once it is made.
+    // The container's holders for these services are no longer reachable from a codec once it is constructed.
     private static readonly Type[] Injected = [typeof(IFieldCodec<>), typeof(IDeepCopier<>), typeof(IValueSerializer<>), typeof(IActivator<>)];
 
     private static readonly Type[] Collections =
@@ -41,13 +41,13 @@ internal sealed class NativeRoots
     private readonly HashSet<object> _seen = new(ReferenceEqualityComparer.Instance);
     private readonly HashSet<Type> _sent = [];
 
-    // Made by reflection, or read by it.
+    // The types that are instantiated or inspected by reflection.
     private readonly HashSet<Type> _roots = [];
 
     private NativeRoots(IServiceProvider services) => _services = services;
 
     /// <summary>The text of Roots.xml.</summary>
-    /// <param name="services">Those of a server with Orleans' dashboard.</param>
+    /// <param name="services">The services of a server with the Orleans dashboard.</param>
     public static string Of(IServiceProvider services)
     {
         var roots = new NativeRoots(services);
@@ -73,13 +73,14 @@ internal sealed class NativeRoots
         }
     }
 
-    /// <summary>A generic type may come as an object or behind an interface, so that no field names it.</summary>
+    /// <summary>A generic type may be sent as an object or through an interface, so that no field refers to it.</summary>
     private void SendOpen(Type open)
     {
         var parameters = open.GetGenericArguments();
         if (parameters.Any(static parameter => parameter.IsValueType))
         {
-            // Orleans reads the interfaces of every codec. The compiler keeps the types in them only if classes may stand for their parameters.
+            // Orleans reads the interfaces of every codec. The compiler keeps the types in them only if their parameters may be reference
+            // types.
             _roots.Add(open);
         }
         else if (parameters.All(static parameter => parameter.GetGenericParameterConstraints().Length == 0))
@@ -101,7 +102,7 @@ internal sealed class NativeRoots
             return;
         }
 
-        // Orleans copies a struct bit by bit unless it sees a field that must be copied itself: so it has to see them all.
+        // Orleans copies a struct bitwise unless it finds a field that needs a deep copy, so it must be able to see all fields.
         if (type is { IsValueType: true, IsEnum: false } && !type.FullName!.StartsWith("System.", StringComparison.Ordinal))
         {
             _roots.Add(type);
@@ -111,7 +112,7 @@ internal sealed class NativeRoots
         Look(codecs.TryGetCodec(type));
         Look(codecs.TryGetDeepCopier(type));
 
-        // What is inside may be sent by itself, or as an object.
+        // The component types may be sent on their own, or as objects.
         foreach (var piece in Chunks(type).Concat(Companions(type)))
         {
             Send(piece);
@@ -125,7 +126,7 @@ internal sealed class NativeRoots
         var client = typeof(DashboardOptions).Assembly.GetTypes().Single(static type => type.Name == "IDashboardClient");
         var written = new HashSet<Type>();
 
-        // Its version is of a type without a name.
+        // Its version has an anonymous type.
         foreach (var anonymous in client.Assembly.GetTypes().Where(static type => type.Name.Contains("AnonymousType", StringComparison.Ordinal) && type.GetProperty("version") is not null))
         {
             Write(anonymous.MakeGenericType(typeof(string)));
@@ -162,7 +163,7 @@ internal sealed class NativeRoots
         }
     }
 
-    /// <summary>Notes a codec, a copier or an activator, and those that it holds.</summary>
+    /// <summary>Records a codec, a copier or an activator, and those that it references.</summary>
     private void Look(object? made)
     {
         if (made is null || !IsMaker(made.GetType()) || !_seen.Add(made))
@@ -172,7 +173,7 @@ internal sealed class NativeRoots
 
         if (made.GetType().IsGenericType)
         {
-            // Orleans has told the compiler of the others.
+            // Orleans already declares the others to the compiler.
             _roots.Add(made.GetType());
         }
 
@@ -194,7 +195,7 @@ internal sealed class NativeRoots
         }
     }
 
-    /// <summary>Notes the container's stand-in for a service, if it has one.</summary>
+    /// <summary>Records the container's holder for a service, if it has one.</summary>
     private void Inject(Type service)
     {
         if (service.IsGenericType && Injected.Contains(service.GetGenericTypeDefinition()))
@@ -206,7 +207,7 @@ internal sealed class NativeRoots
 
     private string Text()
     {
-        // Types that differ only in classes share their code: one stands for all.
+        // Instantiations that differ only in reference types share their code, so one represents all.
         var types = _roots.OrderBy(Name, StringComparer.Ordinal).DistinctBy(Shape).ToList();
         var assemblies =
             from assembly in Parts.Union(types.Select(static type => type.Assembly))
@@ -221,7 +222,7 @@ internal sealed class NativeRoots
 
     private static bool IsOfServer(Type type) => Parts.Contains(type.Assembly);
 
-    /// <summary>The answer to a call, and the collections that may stand behind an interface.</summary>
+    /// <summary>A call's response type, and the collections that may implement an interface.</summary>
     private static IEnumerable<Type> Companions(Type type)
     {
         if (type.IsAssignableTo(typeof(IInvokable)) && type.BaseType?.GenericTypeArguments is [var answer])
@@ -240,14 +241,14 @@ internal sealed class NativeRoots
         face == typeof(IFieldCodec) || face == typeof(IDeepCopier) || face == typeof(IBaseCodec) || face == typeof(IValueSerializer) || face == typeof(IBaseCopier)
         || (face.IsGenericType && face.GetGenericTypeDefinition() == typeof(IActivator<>)));
 
-    /// <summary>A type and all that its name is made of.</summary>
+    /// <summary>A type and all the types in its name.</summary>
     private static IEnumerable<Type> Chunks(Type type) => [type, .. (type.HasElementType ? [type.GetElementType()!] : type.GenericTypeArguments).SelectMany(Chunks)];
 
     private static string Shape(Type type) =>
         type.IsConstructedGenericType ? $"{type.GetGenericTypeDefinition()}<{string.Join(',', type.GenericTypeArguments.Select(static part => part.IsValueType ? Shape(part) : "class"))}>"
         : type.ToString();
 
-    // As the runtime's own, but without versions, which change with each build.
+    // The runtime's format, but without versions, which change with each build.
     private static string Name(Type type) =>
         type.IsArray ? $"{Name(type.GetElementType()!)}[]"
         : type.IsConstructedGenericType

@@ -2,7 +2,7 @@ using Granary.Testing;
 
 namespace Granary.Server.Tests.Native;
 
-/// <summary>A native server has the code of all that Orleans makes while it runs.</summary>
+/// <summary>A native server has the code for every type that Orleans instantiates at run time.</summary>
 public sealed class NativeRootsTests
 {
     private const string Writing = "GRANARY_WRITE_ROOTS";

@@ -24,7 +24,7 @@ public sealed class BoltContents : SortedDictionary<string, SortedDictionary<byt
         return bucket;
     });
 
-    /// <summary>Some buckets of any size: in the page of the others, of one page, of several levels.</summary>
+    /// <summary>Buckets of every size: inline, one page, and several levels.</summary>
     public static readonly Gen<BoltContents> Any = Gen.Select(Gen.Int[0, 30], Bucket).Array[1, 6].Select(buckets =>
     {
         var contents = new BoltContents();
@@ -50,7 +50,7 @@ public sealed class BoltContents : SortedDictionary<string, SortedDictionary<byt
         return output.WrittenSpan.ToArray();
     }
 
-    /// <exception cref="BoltDamagedException">The file is none.</exception>
+    /// <exception cref="BoltDamagedException">The file is not a bbolt database.</exception>
     public static BoltContents Read(string path)
     {
         using var file = BoltFile.Open(path, long.MaxValue);

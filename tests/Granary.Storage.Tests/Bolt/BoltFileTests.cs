@@ -4,7 +4,9 @@ using Granary.Storage.Bolt;
 
 namespace Granary.Storage.Tests.Bolt;
 
-/// <summary>What is written is read back; what is not as it must be is refused with its place, and nothing else ever happens.</summary>
+/// <summary>
+/// A written file reads back identically. A damaged one is rejected with the position of the damage, and never fails in another way.
+/// </summary>
 public sealed class BoltFileTests : IDisposable
 {
     private const int PageBytes = 4096;
@@ -31,7 +33,7 @@ public sealed class BoltFileTests : IDisposable
             var path = NewPath();
             foreach (var place in places)
             {
-                // Headers, where the structure is, are hit more often than what they describe.
+                // Headers, which hold the structure, are mutated more often than the data that they describe.
                 var at = (place & 1) == 0 ? place % bytes.Length : (place / 2 % (bytes.Length / PageBytes) * PageBytes) + (place % 64);
                 bytes[at] ^= change;
                 File.WriteAllBytes(path, bytes);
@@ -129,7 +131,7 @@ public sealed class BoltFileTests : IDisposable
         }
         catch (BoltDamagedException)
         {
-            // Refused.
+            // The file was rejected.
         }
     }
 
