@@ -5,7 +5,7 @@ using Grpc.Core;
 
 namespace Granary.Gateway;
 
-/// <summary>Errors as JSON, with the names that both generations of etcd's gateway have for them: clients look for one or the other.</summary>
+/// <summary>Formats errors as JSON, with the field names of both generations of etcd's gateway, since clients use either.</summary>
 internal static class GatewayErrors
 {
     public const string JsonType = "application/json";

@@ -4,7 +4,7 @@ using Granary.Api.Pipeline;
 
 namespace Granary.Gateway;
 
-/// <summary>Finds the call that an HTTP path stands for. The paths are those that the .proto files name, so that a new call needs nothing here.</summary>
+/// <summary>Maps HTTP paths to methods. The paths come from the .proto files, so a new method needs no change here.</summary>
 internal sealed class GatewayRoutes
 {
     // For old clients that know only this prefix.

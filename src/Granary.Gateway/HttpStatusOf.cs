@@ -2,7 +2,7 @@ using Grpc.Core;
 
 namespace Granary.Gateway;
 
-/// <summary>The HTTP status that stands for a gRPC code.</summary>
+/// <summary>Maps gRPC status codes to HTTP statuses.</summary>
 internal static class HttpStatusOf
 {
     public static int Code(StatusCode code) => code switch

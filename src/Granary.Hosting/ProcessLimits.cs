@@ -25,7 +25,7 @@ internal static class ProcessLimits
 
     private const string ControlGroupTasks = "/sys/fs/cgroup/pids.max";
 
-    // As Linux numbers them.
+    // Linux's numbers for the resource limits.
     private const int Threads = 6;
     private const int Files = 7;
     private const int AddressSpace = 9;

@@ -49,7 +49,7 @@ internal static class WebComposition
         builder.Services.AddRoutingCore();
         builder.Services.Configure<HostOptions>(host => host.ShutdownTimeout = GranaryServer.ShutdownTimeout);
 
-        // Before the silo, so that what its grains count when they come up is counted.
+        // Before the silo, so that measurements from its grains' activation are recorded.
         builder.Services.AddGranaryMetrics(meters);
         builder.UseOrleans(silo => silo.UseGranary(options));
         if (options.IsCluster)

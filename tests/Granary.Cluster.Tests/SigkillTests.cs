@@ -60,7 +60,7 @@ public sealed class SigkillTests
         Assert.True(File.Exists(socket));
         await server.StartAgain(Stop);
 
-        // A second server cannot take over the data directory.
+        // A second server cannot take over a socket that is in use.
         var other = $"http://127.0.0.1:{LoopbackPorts.Take()}";
         await using var second = Server.NotStarted(
             Product.Granary, ["--listen-client-urls", $"{other},unix://{socket}", "--advertise-client-urls", other]);

@@ -43,7 +43,7 @@ public sealed class ConfigurationTests
             Assert.Equal([new Shop("blue", 3), new Shop("green", 3), new Shop(null, 3)], seen);
         }
 
-        // Deleting one of two keys that map to the same setting removes only that key's value.
+        // Two keys map to this setting. Deleting one makes the other's value apply.
         await client.DeleteAsync("config/Shop:Size", cancellationToken: Stop);
         await Eventually.Holds("the other key counts", () => Task.FromResult(shop.CurrentValue == new Shop(null, 4)), Generous, Stop);
 

@@ -40,7 +40,7 @@ internal sealed partial record GatewayAnswer(int Status, string Headers, string 
     [GeneratedRegex(""" "invalid\ character\ (?:[^"\\]|\\.)*" """, RegexOptions.IgnorePatternWhitespace)]
     private static partial Regex SyntaxErrors();
 
-    // The responding member's identity, and the cluster's creation time.
+    // The cluster ID, member ID and term, which differ between servers.
     [GeneratedRegex("""("(?:cluster_id|member_id|raft_term)"):"\d+" """, RegexOptions.IgnorePatternWhitespace)]
     private static partial Regex Ids();
 

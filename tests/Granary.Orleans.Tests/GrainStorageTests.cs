@@ -97,7 +97,8 @@ public sealed class GrainStorageTests(BothServers servers)
         await storage.ReadStateAsync("s", Grain, last);
         Assert.Equal(Writers * Writes, BitConverter.ToInt32(last.State!.Bytes));
 
-        // The losing writers leave nothing. Only the state's key, the key that locates its chunks, and the chunks remain.
+        // The losing writers leave nothing: only the state's key remains and, for a chunked state, the chunks and the key that locates
+        // them.
         var pieces = (Serializer.Serialize(last.State).ToMemory().Length + PieceBytes - 1) / PieceBytes;
         Assert.Equal(pieces == 1 ? 1 : pieces + 2, (await Keys(client)).Count);
     }

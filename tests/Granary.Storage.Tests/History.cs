@@ -104,7 +104,10 @@ internal sealed class History
         }
     }
 
-    /// <summary>Each readable event has its key-value, and the key's previous key-value unless the same revision created that.</summary>
+    /// <summary>
+    /// Checks that each readable event has its key-value, and the version that its key had before that revision, unless that revision
+    /// created the key-value.
+    /// </summary>
     public void MustTellEventsAlike()
     {
         using var view = _replica.View();

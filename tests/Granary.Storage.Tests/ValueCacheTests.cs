@@ -47,7 +47,7 @@ public sealed class ValueCacheTests
         Assert.True((await Task.WhenAll(readers)).Sum() > 100, "hardly anything was read");
         Assert.True(written > 100, "hardly anything was written");
 
-        // Each write sets all keys to its number, except every tenth write, which does not touch them.
+        // Each write sets all keys to its number, except every tenth write, which deletes them.
         void Write(int number)
         {
             using var batch = store.CreateBatch();

@@ -18,7 +18,7 @@ public interface IWatchHubGrain : IGrainWithStringKey
     [Alias("Refuse")]
     ValueTask Refuse(long stream, string reason);
 
-    /// <summary>Cancels a watcher. There is no reply when the stream has none of this id.</summary>
+    /// <summary>Cancels a watcher. There is no response if the stream has no watcher with this ID.</summary>
     [Alias("Cancel")]
     ValueTask Cancel(long stream, long watchId);
 

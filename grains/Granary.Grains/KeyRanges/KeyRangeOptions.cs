@@ -12,7 +12,7 @@ public sealed record KeyRangeOptions
     public long MaxQueuedBytes { get; init; } = 64 << 20;
 
     /// <summary>
-    /// Bytes of keys and values in one batch, and of the values that it supersedes; a larger request is a batch of its own.
+    /// The maximum bytes of keys and values in one batch, including the values that it supersedes. A larger request gets its own batch.
     /// </summary>
     public int MaxBatchBytes { get; init; } = 4 << 20;
 

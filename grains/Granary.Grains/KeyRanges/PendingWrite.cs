@@ -28,7 +28,7 @@ internal sealed class PendingWrite : IDisposable
 
     /// <param name="request">The write request.</param>
     /// <param name="caller">The caller that makes the request.</param>
-    /// <param name="sizeBytes">Bytes of the request.</param>
+    /// <param name="sizeBytes">The request's size in bytes.</param>
     /// <param name="trace">The request's trace context.</param>
     /// <param name="metrics">Counts the write if it is cancelled in the queue.</param>
     /// <param name="cancellationToken">A token that cancels the call.</param>

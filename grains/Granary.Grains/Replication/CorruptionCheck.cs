@@ -15,7 +15,7 @@ namespace Granary.Grains.Replication;
 internal sealed partial class CorruptionCheck(
     ReplicaComparison comparison, ICommitLog log, ILeadership leadership, CorruptionCheckOptions options, ILogger<CorruptionCheck> logger) : BackgroundService
 {
-    // Below the timeout of a call between silos.
+    // Shorter than the timeout of a call between silos.
     private static readonly TimeSpan WaitTimeout = TimeSpan.FromMinutes(9);
 
     protected override async Task ExecuteAsync(CancellationToken stoppingToken)

@@ -98,7 +98,7 @@ internal sealed class RpcMetrics
             new("API", api.Name),
             new("Type", "receive")));
 
-    // As Go spells it.
+    // The name as Go spells it.
     private static string NameOf(StatusCode code) => code == StatusCode.Cancelled ? "Canceled" : code.ToString();
 
     private static string TypeOf(MethodDescriptor method) => (method.IsClientStreaming, method.IsServerStreaming) switch

@@ -83,7 +83,7 @@ internal sealed class AuthService(
     {
         try
         {
-            // .NET skips blanks in base64; Go does not.
+            // .NET skips white space in base64; Go does not.
             return request.HashedPassword.AsSpan().IndexOfAny(' ', '\t') < 0 ? ByteString.FromBase64(request.HashedPassword) : throw new FormatException();
         }
         catch (FormatException)

@@ -17,7 +17,7 @@ internal sealed class WatchCall(
     // The number of bytes after which the transport is flushed even if more responses are queued.
     private const int FlushBytes = 32 << 10;
 
-    // Ticks of different streams are spread by up to so much of the interval.
+    // Ticks of different streams are spread by up to this fraction of the interval.
     private const double IntervalJitter = 0.1;
 
     private Task _ticking = Task.CompletedTask;

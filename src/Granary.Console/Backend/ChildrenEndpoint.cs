@@ -24,7 +24,7 @@ namespace Granary.WebConsole;
 /// </summary>
 internal sealed class ChildrenEndpoint(GrainRouter router, LeaderCalls leaders, Callers callers, ConsoleCalls calls, ApiOptions options)
 {
-    /// <summary>Below /console/.</summary>
+    /// <summary>The path under /console/.</summary>
     public const string Path = "children";
 
     public const string FullPath = "/console/" + Path;
@@ -73,7 +73,9 @@ internal sealed class ChildrenEndpoint(GrainRouter router, LeaderCalls leaders, 
         return await Find(request, level, callers.Of(call), call.CancellationToken);
     }
 
-    /// <summary>The entries of a range, with one more than are wanted if there is one. The request gets the revision that they are of.</summary>
+    /// <summary>
+    /// The entries of a range, plus one more than requested if it exists. The request is updated with the revision at which they were read.
+    /// </summary>
     private async Task<List<ByteString>> Find(RangeRequest request, Level level, Caller caller, CancellationToken cancellationToken)
     {
         var wanted = (int)(request.Limit is > 0 and < MaxEntries ? request.Limit : request.Limit = MaxEntries) + 1;
@@ -105,7 +107,7 @@ internal sealed class ChildrenEndpoint(GrainRouter router, LeaderCalls leaders, 
                 from = chunk.IsLast ? null : KeyRange.Successor(keyValue.Key);
                 if ((bytes += keyValue.Key.Length) > MaxBytes && entries.Count > 1)
                 {
-                    // The last one is where the next page begins.
+                    // The last entry starts the next page.
                     request.Limit = entries.Count - 1;
                     return entries;
                 }
@@ -144,8 +146,8 @@ internal sealed class ChildrenEndpoint(GrainRouter router, LeaderCalls leaders, 
         await json.FlushAsync(context.RequestAborted);
     }
 
-    /// <param name="Depth">Bytes of the prefix whose children are looked for.</param>
-    /// <param name="Separator">Ends the name of a folder; empty where there are none.</param>
+    /// <param name="Depth">The length of the prefix whose children are listed.</param>
+    /// <param name="Separator">The separator that ends a folder's name; empty for no folders.</param>
     private readonly record struct Level(int Depth, byte[] Separator)
     {
         /// <exception cref="FormatException">The query does not specify a valid level.</exception>

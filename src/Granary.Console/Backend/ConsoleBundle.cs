@@ -3,15 +3,15 @@ using System.Security.Cryptography;
 
 namespace Granary.WebConsole;
 
-/// <summary>The console's files, which the build has put into this program; none where it was built without npm.</summary>
+/// <summary>The console's files, embedded by the build. Empty if the program was built without npm.</summary>
 internal static class ConsoleBundle
 {
     private const string Folder = "console/";
 
-    // The ending of a compressed file, and its coding.
+    // The file extension of each content coding.
     private static readonly (string Ending, string Coding)[] Compressed = [(".br", "br"), (".gz", "gzip")];
 
-    /// <summary>All of them, by their path below /console/.</summary>
+    /// <summary>All files, by their path under /console/.</summary>
     public static IReadOnlyDictionary<string, ConsoleFile> Read()
     {
         var assembly = typeof(ConsoleBundle).Assembly;

@@ -11,7 +11,7 @@ namespace Granary.WebConsole;
 /// </summary>
 internal sealed class ConsoleEndpoint
 {
-    /// <summary>Where the files are whose names change with their contents.</summary>
+    /// <summary>The folder of the files whose names contain a hash of their content.</summary>
     public const string Assets = "assets/";
 
     private const string Root = "/console";
@@ -31,9 +31,9 @@ internal sealed class ConsoleEndpoint
     private readonly string? _missing;
 
     /// <param name="options">The console's permitted features.</param>
-    /// <param name="history">The last hour, where it is kept.</param>
-    /// <param name="children">The folders of the tree, where there is one.</param>
-    /// <param name="dashboard">Orleans' dashboard, where it is on.</param>
+    /// <param name="history">The endpoint for the last hour's metrics, if they are kept.</param>
+    /// <param name="children">The endpoint for the tree's folders, if it is enabled.</param>
+    /// <param name="dashboard">The Orleans dashboard, if it is enabled.</param>
     public ConsoleEndpoint(ConsoleOptions options, HistoryEndpoint? history = null, ChildrenEndpoint? children = null, GrainDashboardEndpoint? dashboard = null)
     {
         _dashboard = dashboard;

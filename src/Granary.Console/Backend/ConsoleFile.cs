@@ -2,10 +2,10 @@ using Microsoft.Net.Http.Headers;
 
 namespace Granary.WebConsole;
 
-/// <summary>One file of the console, as it is and compressed.</summary>
-/// <param name="path">Below /console/.</param>
+/// <summary>One file of the console, uncompressed and compressed.</summary>
+/// <param name="path">The path under /console/.</param>
 /// <param name="variants">The file's bytes by content coding. <see cref="Identity"/> is always present.</param>
-/// <param name="tag">Names these contents.</param>
+/// <param name="tag">The entity tag of the content.</param>
 internal sealed class ConsoleFile(string path, IReadOnlyDictionary<string, byte[]> variants, string tag)
 {
     public const string Identity = "identity";

@@ -38,7 +38,7 @@ internal sealed class History
     }
 
     /// <summary>Copies the samples after a time, oldest first: a value for each of <see cref="Names"/>, sample by sample.</summary>
-    /// <param name="milliseconds">Since 1970.</param>
+    /// <param name="milliseconds">The time in Unix milliseconds.</param>
     public (long[] Times, float[] Values) After(long milliseconds)
     {
         lock (_gate)

@@ -9,7 +9,7 @@ namespace Granary.WebConsole;
 /// <summary>Serves the statistics of the last hour as JSON. With authentication enabled, it requires the root role.</summary>
 internal sealed class HistoryEndpoint(History history, RangeRates ranges, ConsoleCalls calls)
 {
-    /// <summary>Below /console/.</summary>
+    /// <summary>The path under /console/.</summary>
     public const string Path = "history";
 
     /// <summary>

@@ -80,7 +80,7 @@ internal sealed partial class HistorySampler : BackgroundService
 
     private void Take(TimeSpan elapsed)
     {
-        // First of all, since these may fail.
+        // These come first, because they may fail.
         var statistics = _replica.Store.Statistics;
         var at = 0;
         foreach (var rate in _rates)

@@ -16,8 +16,8 @@ internal sealed class RangeRates(Replica replica, GrainRouter router)
     /// <summary>All ranges, in key order; none as long as there is no keyspace.</summary>
     public IReadOnlyList<RangeRate> Latest => _latest;
 
-    /// <summary>Takes the newest sample. For one caller at a time.</summary>
-    /// <param name="elapsed">Since the one before.</param>
+    /// <summary>Takes a new sample. Not thread-safe.</summary>
+    /// <param name="elapsed">The time since the previous sample.</param>
     public void Measure(TimeSpan elapsed)
     {
         if (replica.State.Ranges is { } map)
@@ -40,6 +40,6 @@ internal sealed class RangeRates(Replica replica, GrainRouter router)
 }
 
 /// <param name="Start">The first key that the range may have.</param>
-/// <param name="Reads">Per second; one that spans ranges counts where it begins.</param>
+/// <param name="Reads">Reads per second. A read that spans ranges counts in the range where it starts.</param>
 /// <param name="Writes">Per second, deletions and txns included; one that touches several ranges counts in each.</param>
 internal readonly record struct RangeRate(ByteString Start, float Reads, float Writes);

@@ -1,12 +1,12 @@
 namespace Granary.WebConsole;
 
-/// <summary>How fast a count grows.</summary>
+/// <summary>The growth rate of a counter.</summary>
 /// <param name="count">The count.</param>
 internal sealed class Rate(Func<long> count)
 {
     private long _before;
 
-    /// <summary>Per second since the last call; NaN for no time.</summary>
+    /// <summary>The rate per second since the previous call; NaN if no time has passed.</summary>
     public float Next(TimeSpan elapsed)
     {
         var now = count();

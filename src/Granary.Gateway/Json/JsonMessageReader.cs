@@ -99,7 +99,7 @@ internal static class JsonMessageReader
         while ((reader.TokenType is JsonTokenType.StartObject or JsonTokenType.StartArray || reader.CurrentDepth > depth) && reader.Read());
     }
 
-    /// <summary>Fields by the name that the .proto file gives them, and by JSON's.</summary>
+    /// <summary>Fields by their .proto name and by their JSON name.</summary>
     private static Dictionary<string, FieldDescriptor> ByName(MessageDescriptor descriptor)
     {
         var fields = descriptor.Fields.InDeclarationOrder().ToDictionary(static field => field.JsonName);

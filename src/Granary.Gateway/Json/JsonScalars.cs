@@ -6,7 +6,7 @@ using Google.Protobuf;
 
 namespace Granary.Gateway.Json;
 
-/// <summary>Reads numbers and bytes out of JSON as Go's library for protobuf does.</summary>
+/// <summary>Parses JSON numbers and bytes as Go's protobuf library does.</summary>
 internal static partial class JsonScalars
 {
     private const int MaxDigits = 20;

@@ -6,7 +6,7 @@ using System.Text.Json;
 
 namespace Granary.Gateway.Json;
 
-/// <summary>Writes JSON as etcd's gateway does, to the byte: without blanks, and with the escapes that Go chooses.</summary>
+/// <summary>Writes JSON byte for byte as etcd's gateway does: without white space, and with Go's escapes.</summary>
 internal static class JsonText
 {
     private static readonly JsonWriterOptions Options = new() { Encoder = JavaScriptEncoder.UnsafeRelaxedJsonEscaping, SkipValidation = true };

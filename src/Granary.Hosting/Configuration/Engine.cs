@@ -3,10 +3,10 @@ namespace Granary.Hosting.Configuration;
 /// <summary>Where the log and the replica are kept.</summary>
 internal enum Engine
 {
-    /// <summary>In files of the data directory.</summary>
+    /// <summary>In files in the data directory.</summary>
     Embedded,
 
-    /// <summary>In memory only: gone with the process.</summary>
+    /// <summary>In memory only. The data is lost when the process exits.</summary>
     Memory,
 
     /// <summary>

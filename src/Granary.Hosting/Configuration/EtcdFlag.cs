@@ -1,9 +1,9 @@
 namespace Granary.Hosting.Configuration;
 
 /// <summary>An etcd flag that has no effect here. It is ignored, unless it requests behavior that Granary does not provide.</summary>
-/// <param name="Name">Without dashes in front.</param>
+/// <param name="Name">The name without leading dashes.</param>
 /// <param name="Objection">Returns what is wrong with a value and how to fix it, or null for a harmless value. If null, every value is accepted.</param>
-/// <param name="IsSwitch">Whether it may stand alone, for true.</param>
+/// <param name="IsSwitch">Whether the flag may appear without a value, which means true.</param>
 /// <param name="IsInFilesOnly">Whether only configuration files have it.</param>
 /// <param name="ObjectionAlone">The same kind of check, applied only if the server does not share its log with other members.</param>
 internal sealed record EtcdFlag(

@@ -39,7 +39,7 @@ internal static partial class FlagValues
     /// <summary>Parses Go's and YAML 1.1's spellings of a boolean.</summary>
     public static bool Bool(string text) => AsBool(text) ?? throw new FormatException($"\"{text}\" is neither true nor false");
 
-    /// <summary>As <see cref="Bool"/>, but null if the text is no boolean.</summary>
+    /// <summary>Like <see cref="Bool"/>, but returns null if the text is not a boolean.</summary>
     public static bool? AsBool(string text) => text.ToLowerInvariant() switch
     {
         "1" or "t" or "true" or "y" or "yes" or "on" => true,

@@ -282,7 +282,7 @@ internal static class Flags
         _ => throw new FormatException($"\"{text}\" is neither TLS1.2 nor TLS1.3"),
     };
 
-    // Go named two of them without their hash for some years, and etcd still knows them by that.
+    // For some years Go named two suites without their hash, and etcd still accepts those names.
     private static TlsCipherSuite CipherSuite(string text) =>
         Enum.TryParse<TlsCipherSuite>(text.EndsWith("_CHACHA20_POLY1305", StringComparison.Ordinal) ? $"{text}_SHA256" : text, out var suite) && !char.IsAsciiDigit(text[0])
             ? suite

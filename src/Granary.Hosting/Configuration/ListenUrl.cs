@@ -4,11 +4,11 @@ using System.Net.Sockets;
 
 namespace Granary.Hosting.Configuration;
 
-/// <summary>One place to listen at: an address and a port, or the path of a socket file.</summary>
-/// <param name="Text">As it was given.</param>
+/// <summary>A listen address: an IP address and port, or the path of a Unix socket.</summary>
+/// <param name="Text">The URL as it was given.</param>
 /// <param name="EndPoint">The address, unless it is a socket file.</param>
 /// <param name="SocketPath">The socket file, unless it is an address.</param>
-/// <param name="IsSecure">Whether TLS is spoken there.</param>
+/// <param name="IsSecure">Whether the listener uses TLS.</param>
 internal sealed record ListenUrl(string Text, IPEndPoint? EndPoint, string? SocketPath, bool IsSecure)
 {
     public static readonly ListenUrl Default = Parse("http://localhost:2379");

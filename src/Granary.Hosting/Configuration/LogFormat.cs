@@ -1,6 +1,6 @@
 namespace Granary.Hosting.Configuration;
 
-/// <summary>How log lines look.</summary>
+/// <summary>The format of log lines.</summary>
 internal enum LogFormat
 {
     Text,

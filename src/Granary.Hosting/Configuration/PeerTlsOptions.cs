@@ -18,10 +18,10 @@ internal sealed record PeerTlsOptions
     /// <summary>PEM file of the CAs that sign members' certificates; null to use the system's.</summary>
     public string? TrustedCaFile { get; init; }
 
-    /// <summary>Whether a member that connects must show a certificate.</summary>
+    /// <summary>Whether a member that connects must present a certificate.</summary>
     public bool ClientCertAuth { get; init; }
 
-    /// <summary>File of the certificates that are revoked, PEM or DER.</summary>
+    /// <summary>The certificate revocation list, as a PEM or DER file.</summary>
     public string? CrlFile { get; init; }
 
     /// <summary>The common names that members' certificates may have; empty for any.</summary>

@@ -19,7 +19,7 @@ internal sealed record ServerOptions
 
     public Engine Engine { get; init; } = Engine.Embedded;
 
-    /// <summary>Where the log is with <see cref="Engine.Postgres"/>.</summary>
+    /// <summary>The database settings for <see cref="Engine.Postgres"/>.</summary>
     public PostgresOptions Postgres { get; init; } = new() { ConnectionString = "" };
 
     /// <summary>Whether the engine replicates the log among several members.</summary>
@@ -29,10 +29,10 @@ internal sealed record ServerOptions
 
     public IReadOnlyList<ListenUrl> ListenClientUrls { get; init; } = [ListenUrl.Default];
 
-    /// <summary>Where HTTP is served instead of where gRPC is; empty for both on one port.</summary>
+    /// <summary>Separate listen URLs for HTTP; empty to serve HTTP and gRPC on the same port.</summary>
     public IReadOnlyList<ListenUrl> ListenClientHttpUrls { get; init; } = [];
 
-    /// <summary>Where health and metrics are served besides.</summary>
+    /// <summary>Additional listen URLs for health and metrics.</summary>
     public IReadOnlyList<ListenUrl> ListenMetricsUrls { get; init; } = [];
 
     public IEnumerable<ListenUrl> AllListenUrls => [.. ListenClientUrls, .. ListenClientHttpUrls, .. ListenMetricsUrls];
@@ -88,7 +88,7 @@ internal sealed record ServerOptions
     public IReadOnlyList<string> AdvertisedPeerUrls => InitialAdvertisePeerUrls
         ?? [.. ListenPeerUrls.Where(static url => url.EndPoint is { } endpoint && !endpoint.Address.Equals(IPAddress.Any) && !endpoint.Address.Equals(IPAddress.IPv6Any)).Select(static url => url.Text)];
 
-    /// <summary>Bytes of one write request at most.</summary>
+    /// <summary>The maximum size of a write request, in bytes.</summary>
     public int MaxRequestBytes { get; init; } = 1536 << 10;
 
     public int MaxTxnOps { get; init; } = 128;
@@ -101,7 +101,7 @@ internal sealed record ServerOptions
     /// <summary>The maximum number of client connections. The default is the open file limit minus the server's own needs.</summary>
     public int MaxConnections { get; init; } = ProcessLimits.FilesForConnections;
 
-    /// <summary>Bytes that the database may take; negative is without bound.</summary>
+    /// <summary>The maximum size of the database in bytes; negative for no limit.</summary>
     public long QuotaBackendBytes { get; init; } = 2L << 30;
 
     public int CompactionBatchLimit { get; init; } = 1000;
@@ -110,16 +110,16 @@ internal sealed record ServerOptions
 
     public AutoCompactionMode AutoCompactionMode { get; init; }
 
-    /// <summary>As it was given: what it means depends on the mode, which may come later.</summary>
+    /// <summary>The raw value. Its meaning depends on the mode, which may be set later.</summary>
     public string AutoCompactionRetention { get; init; } = "0";
 
     /// <summary>The automatic compaction settings, derived from the mode and the retention.</summary>
     public AutoCompactionOptions AutoCompaction { get; init; } = new();
 
-    /// <summary>How often the replicas of several silos are compared; zero for never.</summary>
+    /// <summary>How often the members' replicas are compared; zero for never.</summary>
     public TimeSpan CorruptCheckTime { get; init; }
 
-    /// <summary>Whether the replica is compared with those of the other silos before anything is served.</summary>
+    /// <summary>Whether the replica is compared with those of the other members before any request is served.</summary>
     public bool InitialCorruptCheck { get; init; }
 
     /// <summary>The maximum number of learners.</summary>
@@ -128,7 +128,7 @@ internal sealed record ServerOptions
     /// <summary>The interval of progress notifications to idle watchers that request them.</summary>
     public TimeSpan WatchProgressNotifyInterval { get; init; } = TimeSpan.FromMinutes(10);
 
-    /// <summary>Bytes of events that wait for a client to read them, per watch stream; what is beyond is read again from history.</summary>
+    /// <summary>The size of each watch stream's send buffer, in bytes. Events that do not fit are read again from history.</summary>
     public int WatchStreamBufferBytes { get; init; } = 1 << 20;
 
     /// <summary>The memory budget for large responses, beyond which further ones wait: 1 GiB, or a quarter of the machine's memory if that is less.</summary>
@@ -140,7 +140,7 @@ internal sealed record ServerOptions
     /// <summary>The keys at which the keyspace of a new cluster is split into ranges.</summary>
     public IReadOnlyList<string> InitialRangeSplits { get; init; } = [];
 
-    /// <summary>How JSON web tokens are made; null for simple ones.</summary>
+    /// <summary>The settings for JSON web tokens; null for simple tokens.</summary>
     public JwtOptions? Jwt { get; init; }
 
     /// <summary>The idle time after which a simple token expires.</summary>

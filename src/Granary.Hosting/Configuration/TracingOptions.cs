@@ -1,7 +1,7 @@
 namespace Granary.Hosting.Configuration;
 
-/// <summary>Where traces go and which requests have one.</summary>
-/// <param name="Address">Host and port of an OTLP receiver that speaks gRPC.</param>
+/// <summary>The destination and sampling of traces.</summary>
+/// <param name="Address">The host and port of an OTLP/gRPC receiver.</param>
 /// <param name="ServiceName">Name of this service in traces.</param>
 /// <param name="ServiceInstanceId">Distinguishes instances of the service; empty for none.</param>
 /// <param name="SamplesPerMillion">The number of samples per million requests that have no trace context.</param>

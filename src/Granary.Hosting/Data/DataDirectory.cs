@@ -9,7 +9,7 @@ using Granary.Storage.Snapshots;
 
 namespace Granary.Hosting.Data;
 
-/// <summary>Where everything of one server is on disk: the log and the store below one directory that only its owner can read.</summary>
+/// <summary>A server's files on disk: the log and the store, in one directory that only its owner can read.</summary>
 internal sealed class DataDirectory
 {
     // Marks a directory that is being created, from before its first file until after its last.

@@ -42,7 +42,7 @@ internal static class GrpcFrames
         return isThere;
     }
 
-    /// <summary>Takes the first message out of a buffer, if it is there as a whole. It must not be compressed.</summary>
+    /// <summary>Removes the first message from a buffer, if it is complete. It must not be compressed.</summary>
     /// <exception cref="InvalidProtocolBufferException">The message cannot be parsed.</exception>
     public static IMessage? Read(ref ReadOnlySequence<byte> buffer, MessageParser parser)
     {

@@ -11,7 +11,7 @@ internal static class LibraryStatuses
     // The pipeline maps every exception, so this message means that the failure occurred before it.
     private const string Unmapped = "Exception was thrown by handler.";
 
-    /// <summary>To be called when the call has been served.</summary>
+    /// <summary>Call this after the call has been served.</summary>
     /// <param name="place">The headers or trailers that hold its status.</param>
     /// <returns>The call's code; null if it has none.</returns>
     public static StatusCode? Translate(IHeaderDictionary place)

@@ -105,7 +105,7 @@ internal sealed class HttpAccess(ServerOptions options, Func<bool> isAuthOn)
         }
     }
 
-    // A WebSocket of the gateway begins as a GET.
+    // A gateway WebSocket starts as a GET.
     private static bool MayChange(HttpRequest request) =>
         GatewayRoutes.Owns(request.Path.Value!) || GrainDashboardEndpoint.IsAsked(request.Path.Value!) || !(HttpMethods.IsGet(request.Method) || HttpMethods.IsHead(request.Method));
 

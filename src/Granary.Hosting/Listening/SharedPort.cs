@@ -15,7 +15,7 @@ namespace Granary.Hosting.Listening;
 /// </summary>
 internal static class SharedPort
 {
-    // How every HTTP/2 connection begins, and no request of HTTP/1.
+    // The start of every HTTP/2 connection, and of no HTTP/1 request.
     private static ReadOnlySpan<byte> PrefaceStart => "PRI "u8;
 
     /// <param name="listen">The listener.</param>

@@ -27,7 +27,7 @@ internal static class LogOutput
         // A start-up failure is reported once, by the code that exits the process.
         logging.AddFilter("Microsoft.Extensions.Hosting", level == LogLevel.Debug ? LogLevel.Information : LogLevel.None);
 
-        // As long as this one logs at all, each request is given an activity of its own.
+        // If this category logs at any level, ASP.NET Core creates an activity for each request.
         logging.AddFilter("Microsoft.AspNetCore.Hosting.Diagnostics", LogLevel.None);
         logging.AddFilter("Microsoft.Extensions.Diagnostics.HealthChecks", LogLevel.None);
         if (format == LogFormat.Json)

@@ -4,8 +4,8 @@ using Granary.Hosting.Configuration;
 
 namespace Granary.Hosting.Membership;
 
-/// <summary>Where the silo of this process is reached by the others.</summary>
-/// <param name="Listen">Where it listens.</param>
+/// <summary>The endpoint at which other members reach this process's silo.</summary>
+/// <param name="Listen">The listen address.</param>
 /// <param name="Advertised">The address that the other members connect to.</param>
 internal sealed record PeerEndpoint(IPEndPoint Listen, IPEndPoint Advertised)
 {

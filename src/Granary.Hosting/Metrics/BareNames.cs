@@ -51,7 +51,7 @@ internal sealed class BareNames(RequestDelegate exporter)
             var line = rest[..(rest.IndexOf((byte)'\n') is >= 0 and var end ? end + 1 : rest.Length)];
             rest = rest[line.Length..];
 
-            // A name has no brace in it: the first one of a line that is no comment opens its labels.
+            // A name contains no brace, so the first brace of a line that is not a comment opens its labels.
             var braces = line[0] == '#' ? -1 : line.IndexOf((byte)'{');
             if (braces >= 0 && line[braces..].StartsWith("{}"u8))
             {

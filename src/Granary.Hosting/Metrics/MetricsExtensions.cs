@@ -86,7 +86,7 @@ internal static class MetricsExtensions
         services.GetRequiredService<ProcessInstruments>();
     }
 
-    /// <summary>Makes counters show from the beginning, and not only once something was counted.</summary>
+    /// <summary>Exports counters from startup, instead of only after their first increment.</summary>
     private static void ShowZeros(IServiceProvider services)
     {
         // Resolving these creates their instruments.

@@ -14,7 +14,7 @@ internal static class AutoCertificate
 
     /// <summary>Returns the options with the certificate's files. A certificate is generated unless an unexpired one exists.</summary>
     /// <param name="options">Without a certificate.</param>
-    /// <param name="directory">Where the files are, or will be.</param>
+    /// <param name="directory">The directory that holds the files, or will hold them.</param>
     /// <param name="urls">The listen URLs, whose addresses the certificate names.</param>
     /// <exception cref="SettingsException">The files cannot be written.</exception>
     public static TlsOptions Use(TlsOptions options, string directory, IEnumerable<ListenUrl> urls)

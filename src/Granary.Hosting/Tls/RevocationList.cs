@@ -19,7 +19,7 @@ internal sealed class RevocationList
     public static RevocationList Empty { get; } = new([]);
 
     /// <summary>Parses one list in DER, or any number in PEM.</summary>
-    /// <exception cref="FormatException">The bytes are no such list.</exception>
+    /// <exception cref="FormatException">The bytes are not a certificate revocation list.</exception>
     public static RevocationList Parse(byte[] bytes)
     {
         try

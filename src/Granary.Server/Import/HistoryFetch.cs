@@ -37,7 +37,7 @@ internal sealed class HistoryFetch
     /// <summary>Fetches until it is canceled.</summary>
     /// <param name="progress">Called with the number of revisions received since the previous call.</param>
     /// <param name="cancellationToken">A token that stops the fetch.</param>
-    /// <exception cref="SourceCompactedException">The source no longer has what comes next.</exception>
+    /// <exception cref="SourceCompactedException">The source has compacted the next revision.</exception>
     public async Task Run(Action<long> progress, CancellationToken cancellationToken)
     {
         using var failed = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);

@@ -30,7 +30,7 @@ public sealed class BoltCursor
 
     /// <param name="file">The database file.</param>
     /// <param name="page">A complete leaf page that is stored inline in a bucket's value.</param>
-    /// <param name="offset">Where the page that holds the value begins.</param>
+    /// <param name="offset">The file offset of the page that holds the value.</param>
     private BoltCursor(BoltFile file, byte[] page, long offset)
     {
         _file = file;
@@ -52,7 +52,7 @@ public sealed class BoltCursor
 
     public bool IsBucket { get; private set; }
 
-    /// <summary>Where the page of the current record begins in the file.</summary>
+    /// <summary>The file offset of the current record's page.</summary>
     public long Offset => _leaf.Offset;
 
     /// <exception cref="BoltDamagedException">A page is malformed.</exception>

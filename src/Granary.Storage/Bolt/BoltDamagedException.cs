@@ -4,7 +4,7 @@ namespace Granary.Storage.Bolt;
 public sealed class BoltDamagedException(string file, long offset, string damage)
     : Exception($"{file} at offset {offset}: {damage}")
 {
-    /// <summary>The file in which the damage shows.</summary>
+    /// <summary>The file in which the damage was found.</summary>
     public string File { get; } = file;
 
     /// <summary>The offset of the malformed page or element.</summary>

@@ -29,7 +29,7 @@ public sealed class BoltFile : IDisposable
 
     public string Path { get; }
 
-    /// <summary>Bytes of all its pages.</summary>
+    /// <summary>The total size of all pages.</summary>
     public long SizeBytes => (long)_meta.HighWater * _meta.PageBytes;
 
     internal long PageCount => (long)_meta.HighWater;

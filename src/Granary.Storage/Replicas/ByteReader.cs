@@ -3,7 +3,7 @@ using System.Buffers.Binary;
 namespace Granary.Storage.Replicas;
 
 /// <summary>Reads what <see cref="ByteWriter"/> wrote.</summary>
-/// <exception cref="InvalidDataException">From every read: the bytes end too early or hold no such value.</exception>
+/// <exception cref="InvalidDataException">Thrown by any read if the bytes end too early or do not hold a valid value.</exception>
 public ref struct ByteReader(ReadOnlySpan<byte> bytes)
 {
     private ReadOnlySpan<byte> _rest = bytes;

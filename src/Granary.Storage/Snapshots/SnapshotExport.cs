@@ -53,7 +53,7 @@ public sealed class SnapshotExport : IDisposable
 
     /// <param name="view">The state to export. It is no longer needed after this returns.</param>
     /// <param name="member">The member to record in the snapshot.</param>
-    /// <param name="space">Where temporary files may be, as large as the data.</param>
+    /// <param name="space">The location for temporary files, which may be as large as the data.</param>
     /// <param name="cancellationToken">A token that cancels the operation.</param>
     /// <exception cref="InvalidDataException">The state is inconsistent.</exception>
     public static Task<SnapshotExport> Gather(

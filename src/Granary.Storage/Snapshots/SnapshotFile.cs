@@ -31,7 +31,7 @@ public sealed class SnapshotFile : IDisposable
     /// <summary>Bytes of the database.</summary>
     public long SizeBytes => _database.SizeBytes;
 
-    /// <summary>The revision up to which it is compacted; -1 when it never was. A compaction that was begun counts.</summary>
+    /// <summary>The compacted revision, including an unfinished compaction; -1 if there was none.</summary>
     public long CompactedRevision { get; private set; } = -1;
 
     /// <summary>As etcd 3.6 and later write it, such as 3.6.0; null when the file has none.</summary>

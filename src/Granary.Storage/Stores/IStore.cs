@@ -32,10 +32,10 @@ public interface IStore : IDisposable
     /// <exception cref="IOException">Not all of the space could be reclaimed; the data is unchanged.</exception>
     void Reclaim(Family family);
 
-    /// <summary>Bytes that the store takes up; never 0.</summary>
+    /// <summary>The store's size in bytes; never 0.</summary>
     long SizeBytes { get; }
 
-    /// <summary>Bytes that wait in memory to be written to files, roughly.</summary>
+    /// <summary>The approximate bytes in memory that have yet to be written to files.</summary>
     long UnflushedBytes { get; }
 
     /// <summary>The store's current statistics.</summary>

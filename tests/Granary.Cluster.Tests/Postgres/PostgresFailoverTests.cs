@@ -192,7 +192,7 @@ public sealed class PostgresFailoverTests : PostgresTest
 
         Assert.Equal(servers[2].MemberName, (await Get(first, "a"))!.Value.ToStringUtf8());
 
-        // One table reports on all members.
+        // The status command reports on all members in one table.
         await servers[1].Stop(Stop);
         var refused = await Assert.ThrowsAsync<RpcException>(async () =>
             await new Maintenance.MaintenanceClient(servers[2].Channel).MoveLeaderAsync(new MoveLeaderRequest { TargetID = IdOf(servers[1]) }, cancellationToken: Stop));

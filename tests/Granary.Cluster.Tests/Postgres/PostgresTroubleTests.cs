@@ -56,7 +56,7 @@ public sealed class PostgresTroubleTests : PostgresTest
             Assert.Equal(5, renewal.ResponseStream.Current.TTL);
         }
 
-        // The write was in flight, as the previous one may have been. It is applied at most once.
+        // This write was in flight, as the other may have been before it. Each is applied at most once.
         var found = (await Get(server, "a"))!;
         Assert.True((found.Value.ToStringUtf8(), found.ModRevision - before) is ("1", 0) or ("2", 1 or 2), $"{found}");
         var after = await Put(server, "c", "1");

@@ -28,7 +28,7 @@ internal sealed class NativeRoots
     private static readonly HashSet<Assembly> Parts =
         [.. typeof(GranaryHost).Assembly.GetCustomAttributes<ApplicationPartAttribute>().Select(static part => Assembly.Load(part.AssemblyName))];
 
-    // The container's holders for these services are no longer reachable from a codec once it is constructed.
+    // The container's wrappers for these services are no longer reachable from a codec once it is constructed.
     private static readonly Type[] Injected = [typeof(IFieldCodec<>), typeof(IDeepCopier<>), typeof(IValueSerializer<>), typeof(IActivator<>)];
 
     private static readonly Type[] Collections =
@@ -126,7 +126,7 @@ internal sealed class NativeRoots
         var client = typeof(DashboardOptions).Assembly.GetTypes().Single(static type => type.Name == "IDashboardClient");
         var written = new HashSet<Type>();
 
-        // Its version has an anonymous type.
+        // The dashboard returns its version in an anonymous type.
         foreach (var anonymous in client.Assembly.GetTypes().Where(static type => type.Name.Contains("AnonymousType", StringComparison.Ordinal) && type.GetProperty("version") is not null))
         {
             Write(anonymous.MakeGenericType(typeof(string)));
@@ -195,7 +195,7 @@ internal sealed class NativeRoots
         }
     }
 
-    /// <summary>Records the container's holder for a service, if it has one.</summary>
+    /// <summary>Records the container's wrapper for a service, if it has one.</summary>
     private void Inject(Type service)
     {
         if (service.IsGenericType && Injected.Contains(service.GetGenericTypeDefinition()))

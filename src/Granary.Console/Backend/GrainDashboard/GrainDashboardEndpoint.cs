@@ -57,7 +57,7 @@ internal sealed class GrainDashboardEndpoint(ConsoleCalls calls, DashboardSessio
         }
     }
 
-    /// <summary>POST begins a session for the token in the headers, if it needs one; DELETE ends that of the cookie.</summary>
+    /// <summary>POST starts a session for the token in the headers, if one is needed. DELETE ends the cookie's session.</summary>
     private async Task ServeSession(HttpContext context)
     {
         var cookie = CookieOf(context.Request);
@@ -100,7 +100,7 @@ internal sealed class GrainDashboardEndpoint(ConsoleCalls calls, DashboardSessio
     private static bool IsOfOwnPage(HttpRequest request) =>
         request.Headers.ContainsKey("Sec-Fetch-Site") || (Uri.TryCreate(request.Headers.Referer, UriKind.Absolute, out var page) && page.Authority == request.Host.Value);
 
-    // A browser sends cookies to all ports of a host: several servers on one machine have names of their own.
+    // A browser sends cookies to all ports of a host, so each server on a machine uses its own cookie name.
     private static string CookieOf(HttpRequest request) => $"granary-grains-{request.Host.Port}";
 
     private static RequestDelegate Pages(IServiceProvider services)

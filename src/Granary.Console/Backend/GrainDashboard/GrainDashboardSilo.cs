@@ -19,7 +19,8 @@ internal static class GrainDashboardSilo
         // Orleans enables profiling only once. A silo that joins later, or is notified after one that does not respond, would never start.
         silo.Configure<GrainProfilerOptions>(profiler => profiler.TraceAlways = !isAlone);
 
-        // At its start it calls a grain that may have been on a silo that has died: the ports of clients are not to wait until that is known.
+        // At startup the dashboard calls a grain that may have been on a dead silo. The client ports must not wait until that silo is
+        // declared dead.
         var start = silo.Services.Last(static service => service.ServiceType == typeof(IHostedService));
         silo.Services.Remove(start);
         silo.Services.AddHostedService(services => new InBackground((IHostedService)start.ImplementationFactory!(services)));

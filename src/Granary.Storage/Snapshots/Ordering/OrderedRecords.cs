@@ -21,7 +21,7 @@ internal sealed class OrderedRecords : IDisposable
 
     /// <param name="snapshot">The state; no longer needed afterwards.</param>
     /// <param name="compactedRevision">Versions that are not readable at this revision or later are omitted.</param>
-    /// <param name="space">Where temporary files may be.</param>
+    /// <param name="space">The location for temporary files.</param>
     /// <param name="memory">How much memory to take.</param>
     /// <param name="cancellationToken">A token that cancels the operation.</param>
     public static async Task<OrderedRecords> Gather(

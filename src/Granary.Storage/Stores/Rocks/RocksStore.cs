@@ -99,7 +99,7 @@ public sealed unsafe class RocksStore : IStore
     });
 
     /// <summary>Reads every block of every file and checks its checksum.</summary>
-    /// <exception cref="StoreDamagedException">One does not match; the message names the file.</exception>
+    /// <exception cref="StoreDamagedException">A checksum does not match. The message names the file.</exception>
     public void Verify()
     {
         Enter();

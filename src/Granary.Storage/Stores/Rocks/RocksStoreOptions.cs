@@ -1,6 +1,6 @@
 namespace Granary.Storage.Stores.Rocks;
 
-/// <summary>Where a <see cref="RocksStore"/> is and how much memory it takes.</summary>
+/// <summary>The location and memory limits of a <see cref="RocksStore"/>.</summary>
 public sealed record RocksStoreOptions
 {
     // One is written, one is drained into a batch that is as large, and one is spare.

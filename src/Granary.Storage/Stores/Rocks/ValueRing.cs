@@ -35,7 +35,7 @@ internal sealed unsafe class ValueRing
         _buckets = new int[Math.Max(1, capacity / BytesPerBucket)];
     }
 
-    /// <summary>Gets the value of a key, and the write since which it is valid.</summary>
+    /// <summary>Gets a key's value, and the write from which on it is valid.</summary>
     public bool TryGet(int hash, ReadOnlySpan<byte> key, out ReadOnlySpan<byte> value, out long since)
     {
         var entry = Find(hash, key);
