@@ -46,14 +46,14 @@ internal static class BenchCommand
             DefaultValueFactory = _ => [DefaultEndpoint],
         };
         var keySpace = new KeySpaceArguments();
-        var workload = new Option<Workload>("--workload") { Description = "What every client does.", DefaultValueFactory = _ => Workload.Put };
-        var clients = new Option<int>("--clients") { Description = "Requests in flight.", DefaultValueFactory = _ => 100 };
+        var workload = new Option<Workload>("--workload") { Description = "The requests that each client sends.", DefaultValueFactory = _ => Workload.Put };
+        var clients = new Option<int>("--clients") { Description = "The number of concurrent requests.", DefaultValueFactory = _ => 100 };
         var connections = new Option<int?>("--connections") { Description = "HTTP/2 connections. [default: one per 10 clients]" };
         var warmup = Duration("--warmup", "Time before the measured window.", DefaultWarmup);
         var duration = Duration("--duration", "The measured window.", DefaultDuration);
         var serverPid = new Option<int?>("--server-pid") { Description = "Also count the CPU time of this process." };
         var json = new Option<bool>("--json") { Description = "Print the result as JSON." };
-        var command = new Command("load", "Load a server and print rate and latencies.")
+        var command = new Command("load", "Put load on a server, and print its throughput and latencies.")
         {
             endpoints, workload, clients, connections, warmup, duration, serverPid, json,
         };

@@ -6,10 +6,10 @@ namespace Granary.Benchmarks;
 /// <summary>The options that define a <see cref="KeySpace"/>.</summary>
 internal sealed class KeySpaceArguments
 {
-    private readonly Option<int> _keys = new("--keys") { Description = "Keys in the key space.", DefaultValueFactory = _ => 100_000 };
-    private readonly Option<int> _keySize = new("--key-size") { Description = "Bytes of a key.", DefaultValueFactory = _ => 16 };
-    private readonly Option<int> _valueSize = new("--value-size") { Description = "Bytes of a value.", DefaultValueFactory = _ => 256 };
-    private readonly Option<int> _seed = new("--seed") { Description = "Of the keys chosen and the values.", DefaultValueFactory = _ => 1 };
+    private readonly Option<int> _keys = new("--keys") { Description = "The number of keys.", DefaultValueFactory = _ => 100_000 };
+    private readonly Option<int> _keySize = new("--key-size") { Description = "The key size, in bytes.", DefaultValueFactory = _ => 16 };
+    private readonly Option<int> _valueSize = new("--value-size") { Description = "The value size, in bytes.", DefaultValueFactory = _ => 256 };
+    private readonly Option<int> _seed = new("--seed") { Description = "The random seed for keys and values.", DefaultValueFactory = _ => 1 };
 
     public void AddTo(Command command)
     {

@@ -15,11 +15,11 @@ internal static class MeasuringCommand
     {
         var granary = new Option<string?>("--granary")
         {
-            Description = "The program granary. [default: publishes the native one, which takes some minutes]",
+            Description = "The granary executable. [default: a new native build, which takes several minutes]",
         };
-        var quick = new Option<bool>("--quick") { Description = "Fewer keys, one round: a first impression." };
-        var json = FileOption("--json", "Write all figures into this file too.");
-        var chart = FileOption("--svg", "Draw the principal figures into this file.");
+        var quick = new Option<bool>("--quick") { Description = "Use fewer keys and one round." };
+        var json = FileOption("--json", "Also write all results to this file.");
+        var chart = FileOption("--svg", "Draw the main ratios in this file.");
         var command = new Command(name, description) { granary, quick, json, chart };
         foreach (var option in more)
         {

@@ -12,8 +12,8 @@ internal static class MicroCommand
 {
     public static Command Create()
     {
-        var filter = new Option<string>("--filter") { Description = "The benchmarks whose name matches.", DefaultValueFactory = _ => "*" };
-        var command = new Command("micro", "Micro benchmarks of evaluation and replica.") { filter };
+        var filter = new Option<string>("--filter") { Description = "Run the benchmarks whose name matches this pattern.", DefaultValueFactory = _ => "*" };
+        var command = new Command("micro", "Run microbenchmarks of request evaluation and the replica.") { filter };
         command.SetAction(parsed =>
         {
             // Runs in-process: a separate build would need the sources and take minutes.
