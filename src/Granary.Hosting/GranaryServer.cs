@@ -7,7 +7,6 @@ using Granary.Grains.Hosting;
 using Granary.Grains.Identity;
 using Granary.Hosting.Configuration;
 using Granary.Hosting.Data;
-using Granary.Hosting.GrpcTransport;
 using Granary.Hosting.Jwt;
 using Granary.Hosting.Listening;
 using Granary.Hosting.Logging;

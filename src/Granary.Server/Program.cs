@@ -1,5 +1,4 @@
 using Granary.Hosting;
-using Granary.Hosting.Data;
 using Granary.Server;
 using Granary.Server.Commands;
 using Granary.Storage.Stores.Rocks;

@@ -2,7 +2,6 @@ using Google.Protobuf;
 using Google.Protobuf.Collections;
 using Granary.Api.Routing;
 using Granary.Mvcc.Auth;
-using Granary.Mvcc.Errors;
 using Granary.Protos;
 using Granary.Protos.Concurrency;
 using Granary.Storage.Replicas;

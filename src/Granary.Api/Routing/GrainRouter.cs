@@ -1,6 +1,5 @@
 using System.Collections.Concurrent;
 using Google.Protobuf;
-using Granary.Api.Services;
 using Granary.Grains.KeyRanges;
 using Granary.Grains.Leases;
 using Granary.Mvcc.Auth;

@@ -3,8 +3,6 @@ using Granary.Api.Identity;
 using Granary.Api.Routing;
 using Granary.Mvcc.Errors;
 using Granary.Protos;
-using Granary.Replication.Commits;
-using Granary.Storage.Replicas;
 using Grpc.Core;
 
 namespace Granary.Api.Services;

@@ -3,7 +3,6 @@ using System.Text;
 using Google.Protobuf;
 using Granary.Api.Routing;
 using Granary.Mvcc.Auth;
-using Granary.Mvcc.Keys;
 using Granary.Protos;
 
 namespace Granary.Api.Services;

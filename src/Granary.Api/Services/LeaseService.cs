@@ -1,7 +1,5 @@
 using Granary.Api.Calls;
 using Granary.Api.Identity;
-using Granary.Api.Metrics;
-using Granary.Api.Pipeline;
 using Granary.Api.Routing;
 using Granary.Grains.KeyRanges;
 using Granary.Grains.Leases;

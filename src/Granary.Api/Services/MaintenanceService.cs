@@ -1,7 +1,6 @@
 using Granary.Api.Calls;
 using Granary.Api.Health;
 using Granary.Api.Identity;
-using Granary.Api.Metrics;
 using Granary.Api.Routing;
 using Granary.Grains.Maintenance;
 using Granary.Mvcc.Errors;
@@ -9,7 +8,6 @@ using Granary.Protos;
 using Granary.Replication.Commits;
 using Granary.Replication.Roles;
 using Granary.Storage.Replicas;
-using Granary.Storage.Stores;
 using Grpc.Core;
 
 namespace Granary.Api.Services;

@@ -6,7 +6,6 @@ using Granary.Api.Calls;
 using Granary.Api.Identity;
 using Granary.Api.Pipeline;
 using Granary.Api.Routing;
-using Granary.Api.Services;
 using Granary.Gateway;
 using Granary.Gateway.Json;
 using Granary.Mvcc.Auth;

@@ -1,8 +1,6 @@
 using System.Globalization;
 using System.Text.Json;
-using Granary.Api.Identity;
 using Granary.Gateway;
-using Granary.Mvcc.Errors;
 
 namespace Granary.WebConsole;
 

@@ -2,7 +2,6 @@ using System.Buffers;
 using System.Diagnostics;
 using System.IO.Pipelines;
 using Google.Protobuf;
-using Granary.Api.Calls;
 using Granary.Api.Metrics;
 using Granary.Api.Pipeline;
 using Granary.Gateway;

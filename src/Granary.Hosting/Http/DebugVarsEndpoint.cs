@@ -1,7 +1,6 @@
 using System.Globalization;
 using System.Text.Json;
 using Granary.Gateway;
-using Granary.Hosting.Data;
 using Granary.Replication.Roles;
 using Granary.Storage.Replicas;
 

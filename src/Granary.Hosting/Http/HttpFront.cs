@@ -6,9 +6,7 @@ using Granary.Hosting.GrpcTransport;
 using Granary.Hosting.Health;
 using Granary.Hosting.Listening;
 using Granary.Hosting.Metrics;
-using Granary.Storage.Replicas;
 using Granary.WebConsole;
-using Granary.WebConsole.GrainDashboard;
 using Grpc.Core;
 
 namespace Granary.Hosting.Http;

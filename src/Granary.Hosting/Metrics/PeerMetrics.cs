@@ -4,7 +4,6 @@ using System.Globalization;
 using System.Net;
 using Granary.Grains.Replication;
 using Granary.Hosting.Listening;
-using Granary.Hosting.Membership;
 using Granary.Replication.Engines;
 
 namespace Granary.Hosting.Metrics;

@@ -1,6 +1,5 @@
 using System.Diagnostics;
 using System.Diagnostics.Metrics;
-using Granary.Hosting.Logging;
 
 namespace Granary.Hosting.Metrics;
 

@@ -2,7 +2,6 @@ using System.Diagnostics.Metrics;
 using System.Globalization;
 using Granary.Api;
 using Granary.Api.Routing;
-using Granary.Api.Services;
 using Granary.Grains.Hosting;
 using Granary.Grains.KeyRanges;
 using Granary.Grains.Watches;

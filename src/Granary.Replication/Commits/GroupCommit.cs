@@ -4,7 +4,6 @@ using Granary.Log;
 using Granary.Mvcc;
 using Granary.Mvcc.Errors;
 using Granary.Storage.Replicas;
-using Granary.Storage.Stores;
 using Microsoft.Extensions.Logging;
 
 namespace Granary.Replication.Commits;

@@ -1,7 +1,6 @@
 using Granary.Log;
 using Granary.Replication.Commits;
 using Granary.Storage.Replicas;
-using Granary.Storage.Stores;
 using Microsoft.Extensions.Logging;
 
 namespace Granary.Replication.Roles;

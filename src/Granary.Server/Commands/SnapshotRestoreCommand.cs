@@ -1,7 +1,5 @@
 using System.CommandLine;
 using Granary.Hosting.Configuration;
-using Granary.Hosting.Data;
-using Granary.Storage.Snapshots;
 
 namespace Granary.Server.Commands;
 

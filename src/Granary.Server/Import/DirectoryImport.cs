@@ -1,6 +1,5 @@
 using Granary.Client;
 using Granary.Client.Connections;
-using Granary.Hosting.Data;
 using Granary.Protos;
 using Granary.Server.Commands;
 using Granary.Storage.Snapshots;

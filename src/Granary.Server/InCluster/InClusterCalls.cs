@@ -2,8 +2,6 @@ using System.Diagnostics;
 using System.Runtime.CompilerServices;
 using System.Threading.Channels;
 using Google.Protobuf;
-using Granary.Api.Calls;
-using Granary.Api.Services;
 using Granary.Client;
 using Granary.Client.Connections;
 using Granary.Mvcc.Auth;

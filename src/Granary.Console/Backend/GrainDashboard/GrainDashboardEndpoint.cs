@@ -1,6 +1,4 @@
-using Granary.Api.Identity;
 using Granary.Gateway;
-using Granary.Mvcc.Errors;
 using Orleans.Dashboard;
 
 namespace Granary.WebConsole.GrainDashboard;

@@ -1,6 +1,5 @@
 using System.Runtime.InteropServices;
 using Granary.Files;
-using Granary.Mvcc.Evaluation;
 
 namespace Granary.Storage.Stores.Rocks;
 
