@@ -7,10 +7,14 @@ internal static class LogRecovery
 {
     /// <summary>Verifies a log and makes all of it durable. Returns null if the directory holds no log.</summary>
     /// <exception cref="LogDamagedException">The log is damaged, or is inconsistent with <paramref name="after"/>. Nothing was changed.</exception>
-    public static VerifiedLog? Recover(string directory, long after, ILogFiles files)
+    public static VerifiedLog? Recover(string directory, long? after, ILogFiles files)
     {
         var found = LogVerification.Verify(directory, files);
-        RequireFit(directory, found, after);
+        if (after is { } held)
+        {
+            RequireFit(directory, found, held);
+        }
+
         if (found is not null)
         {
             MakeLastGroupDurable(directory, found, files);

@@ -64,7 +64,7 @@ public sealed partial class SegmentLog : IRecordLog
     /// replays the records.
     /// </summary>
     /// <param name="options">Settings.</param>
-    /// <param name="after">The last record that the caller's state holds; 0 when it holds none.</param>
+    /// <param name="after">The last record that the caller's state holds; 0 when it holds none. Null replays every record that has not been recycled.</param>
     /// <param name="replay">Receives the later records, in order.</param>
     /// <param name="logger">Logs what was found.</param>
     /// <param name="files">For tests; the real file system when null.</param>
@@ -75,12 +75,12 @@ public sealed partial class SegmentLog : IRecordLog
     /// <exception cref="LogFullException">There is no disk space for the first segment.</exception>
     /// <exception cref="LogFailedException">A write or a flush failed.</exception>
     public static SegmentLog Open(
-        SegmentLogOptions options, long after, ReplayRecord replay, ILogger logger, ILogFiles? files = null)
+        SegmentLogOptions options, long? after, ReplayRecord replay, ILogger logger, ILogFiles? files = null)
     {
         ArgumentNullException.ThrowIfNull(options);
         ArgumentNullException.ThrowIfNull(replay);
         ArgumentNullException.ThrowIfNull(logger);
-        ArgumentOutOfRangeException.ThrowIfNegative(after);
+        ArgumentOutOfRangeException.ThrowIfNegative(after ?? 0, nameof(after));
         options.Validate();
         options = options with { Directory = Path.GetFullPath(options.Directory) };
         files ??= DiskLogFiles.Instance;
@@ -94,7 +94,7 @@ public sealed partial class SegmentLog : IRecordLog
             var found = LogRecovery.Recover(options.Directory, after, files);
             spares = new SpareSegments(options, files, logger);
             log = new SegmentLog(options, files, directoryLock, spares, found?.Id ?? Guid.NewGuid());
-            log.Start(found, after, replay, logger);
+            log.Start(found, after ?? (found is null ? 0 : found.Segments[0].FirstIndex - 1), replay, logger);
             log._writer.WantSpareIfDue();
             return log;
         }
