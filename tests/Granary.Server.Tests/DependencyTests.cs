@@ -17,6 +17,7 @@ public sealed class DependencyTests
         ["Storage"] = ["Mvcc", "Files"],
         ["Replication"] = ["Storage", "Log"],
         ["Replication.Postgres"] = ["Replication"],
+        ["Replication.Raft"] = ["Replication"],
         ["Streams"] = ["Storage"],
         ["Grains.Abstractions"] = ["Mvcc"],
         ["Grains"] = ["Grains.Abstractions", "Replication", "Streams"],

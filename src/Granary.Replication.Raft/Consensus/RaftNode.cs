@@ -1,0 +1,85 @@
+using Granary.Replication.Raft.Library;
+using Granary.Replication.Raft.Storage;
+using Granary.Replication.Raft.Transport;
+using Microsoft.Extensions.Logging;
+
+namespace Granary.Replication.Raft.Consensus;
+
+/// <summary>
+/// One member of a Raft cluster. It votes, follows, and leads when it is elected. The state machine reads the committed entries from the <see cref="RaftLog"/>.
+/// </summary>
+public sealed class RaftNode : IAsyncDisposable
+{
+    private readonly RaftLog _log;
+    private readonly RaftOptions _options;
+    private readonly LibraryCluster _cluster;
+    private readonly RequestHandler _handler;
+    private readonly Lock _gate = new();
+    private RaftTerm? _term;
+
+    private RaftNode(RaftLog log, RaftOptions options, LibraryCluster cluster, RequestHandler handler) => (_log, _options, _cluster, _handler) = (log, options, cluster, handler);
+
+    /// <summary>Starts a member. The caller disposes of the log after the node.</summary>
+    public static async Task<RaftNode> Start(
+        RaftLog log, RaftOptions options, IRaftTransport transport, ISnapshotFetcher snapshots, ILogger logger, CancellationToken cancellationToken)
+    {
+        ArgumentOutOfRangeException.ThrowIfZero(options.MemberId);
+        var promise = new VotePromise(options.Times.LeaseTime, options.Clock);
+        var isAlone = log.Voters.Ids.SetEquals([options.MemberId]);
+        if (log.Safeguards.HasFlag(Safeguards.StartPromise))
+        {
+            promise.Renew();
+        }
+
+        // The library makes a sole voter the leader without a vote. If a second voter was being added, that one may be the leader and hold this member's promise.
+        while (isAlone && log.PendingVoterChange != 0 && promise.IsInForce)
+        {
+            await Task.Delay(options.Times.HeartbeatInterval, cancellationToken);
+        }
+
+        var cluster = new LibraryCluster(LibraryState.Create(log, options), log, options, transport, promise, logger);
+        try
+        {
+            await cluster.Start(isAlone, cancellationToken);
+            return new RaftNode(log, options, cluster, new RequestHandler(cluster, log, promise, snapshots, options.Times.LeaseTime));
+        }
+        catch
+        {
+            await cluster.Stop();
+            throw;
+        }
+    }
+
+    /// <summary>Handles a request from another member. If it throws, the transport must send no response.</summary>
+    public Task<RaftResponse> Handle(RaftRequest request) => _handler.Handle(request);
+
+    /// <summary>Waits until this member is the leader and has committed all entries of earlier terms.</summary>
+    public async Task<RaftTerm> WaitForLeadership(CancellationToken cancellationToken)
+    {
+        while (true)
+        {
+            // Leadership takes effect with the commit of the term's first entry.
+            var commit = _log.NextCommit;
+            if (_cluster.TryGetLeadership(out var number, out var lost))
+            {
+                lock (_gate)
+                {
+                    if (_term is null || _term.Number < number)
+                    {
+                        _term = new RaftTerm(_cluster, _log, _options, number, lost);
+                    }
+
+                    return _term;
+                }
+            }
+
+            await commit.WaitAsync(cancellationToken);
+        }
+    }
+
+    public async ValueTask DisposeAsync()
+    {
+        await _cluster.Stop();
+        await (_term?.Ended ?? Task.CompletedTask);
+    }
+}

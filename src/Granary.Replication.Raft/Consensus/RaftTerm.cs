@@ -1,0 +1,98 @@
+using DotNext.Net.Cluster.Consensus.Raft;
+using Granary.Mvcc.Errors;
+using Granary.Replication.Raft.Library;
+using Granary.Replication.Raft.Storage;
+using Granary.Replication.Roles;
+
+namespace Granary.Replication.Raft.Consensus;
+
+/// <summary>One term in which this member is the leader. Every method fails with <see cref="EtcdException"/> once the term is over.</summary>
+public sealed class RaftTerm
+{
+    private readonly LibraryCluster _cluster;
+    private readonly RaftLog _log;
+    private readonly LeaderLease _lease;
+
+    internal RaftTerm(LibraryCluster cluster, RaftLog log, RaftOptions options, long number, CancellationToken lost)
+    {
+        (_cluster, _log, Number, Lost) = (cluster, log, number, lost);
+        _lease = new LeaderLease(options.Times.LeaseTime, options.Times.RequestTimeout, options.Clock, lost);
+        Ended = Task.Run(() => RenewLease(options), CancellationToken.None);
+    }
+
+    public long Number { get; }
+
+    /// <summary>Canceled when this member learns that it is no longer the leader.</summary>
+    public CancellationToken Lost { get; }
+
+    /// <summary>Whether no other member can be the leader now.</summary>
+    public bool HasLease => _lease.Holds;
+
+    internal Task Ended { get; }
+
+    /// <summary>Returns once this member is confirmed to have been the leader at some point after the call started, so that a local read is linearizable.</summary>
+    public ValueTask ConfirmLeadership(CancellationToken cancellationToken) =>
+        _log.Safeguards.HasFlag(Safeguards.LeaderLease) || Lost.IsCancellationRequested ? _lease.Wait(cancellationToken) : default;
+
+    /// <summary>Appends an entry, and returns its index once a majority of the voters have it on disk.</summary>
+    /// <exception cref="EtcdException">The entry is too large, or the term is over. If the outcome is unknown, a later leader may still commit the entry.</exception>
+    public async Task<long> Propose(ReadOnlyMemory<byte> payload, CancellationToken cancellationToken)
+    {
+        var entry = new LibraryEntry(new RaftEntry(Number, EntryKind.Data, payload));
+        try
+        {
+            await _cluster.ReplicateAsync(entry, cancellationToken);
+            return entry.Index;
+        }
+        catch (Exception exception) when (exception is NotLeaderException or ObjectDisposedException)
+        {
+            throw entry.Index == 0 ? new EtcdException(EtcdError.LeaderChanged) : new EtcdException(EtcdError.Timeout, outcomeUnknown: true);
+        }
+    }
+
+    /// <summary>Makes a running member a voter, after it has caught up with the log. It does nothing if the member already is one.</summary>
+    /// <exception cref="EtcdException">The member has not caught up, or the term is over and the outcome is unknown.</exception>
+    public Task AddVoter(ulong member, CancellationToken cancellationToken) => ChangeVoters(
+        async token => EtcdException.ThrowIf(_log.Voters.Ids.Contains(member) || await _cluster.AddVoter(member, token) ? null : EtcdError.LearnerNotReady),
+        cancellationToken);
+
+    /// <summary>Removes a voter, which may be this member. It does nothing if the member is not one.</summary>
+    /// <exception cref="EtcdException">It is the last voter, or the term is over and the outcome is unknown.</exception>
+    public Task RemoveVoter(ulong member, CancellationToken cancellationToken) => ChangeVoters(
+        token => _log.Voters.Ids.SetEquals([member]) ? throw new EtcdException(EtcdError.NotEnoughStartedMembers) : _cluster.RemoveVoter(member, token),
+        cancellationToken);
+
+    private async Task ChangeVoters(Func<CancellationToken, Task> change, CancellationToken cancellationToken)
+    {
+        EtcdException.ThrowIf(Lost.IsCancellationRequested ? EtcdError.LeaderChanged : null);
+        using var either = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, Lost);
+        try
+        {
+            await _cluster.WithSettledVoters(change, either.Token);
+        }
+        catch (Exception exception) when (exception is NotLeaderException or ObjectDisposedException || (exception is OperationCanceledException && !cancellationToken.IsCancellationRequested))
+        {
+            throw new EtcdException(EtcdError.Timeout, outcomeUnknown: true);
+        }
+    }
+
+    // The library's own lease is a timer, which stands still while the process does. This one is measured on a clock, from before the heartbeats were sent.
+    private async Task RenewLease(RaftOptions options)
+    {
+        try
+        {
+            while (true)
+            {
+                var sentAt = options.Clock.GetTimestamp();
+                await _cluster.ForceReplicationAsync(Lost);
+                Lost.ThrowIfCancellationRequested();
+                _lease.Extend(sentAt);
+                await Task.Delay(options.Times.HeartbeatInterval, Lost);
+            }
+        }
+        catch (Exception exception) when (exception is OperationCanceledException or NotLeaderException or ObjectDisposedException)
+        {
+            // The term is over.
+        }
+    }
+}

@@ -1,0 +1,81 @@
+using System.Diagnostics.CodeAnalysis;
+using Granary.Replication.Raft.Library;
+using Granary.Replication.Raft.Storage;
+using Granary.Replication.Raft.Transport;
+
+namespace Granary.Replication.Raft.Consensus;
+
+/// <summary>Handles the requests of other members. It keeps this member's vote promise, and passes the library only the requests that it handles correctly.</summary>
+[SuppressMessage("Design", "CA1001", Justification = "Requests may still arrive after the node has stopped, and the semaphore has no wait handle.")]
+internal sealed class RequestHandler(LibraryCluster cluster, RaftLog log, VotePromise promise, ISnapshotFetcher snapshots, TimeSpan maxWait)
+{
+    // One at a time, so that no vote is granted between a promise and the acknowledgement that depends on it.
+    private readonly SemaphoreSlim _turn = new(1);
+
+    public async Task<RaftResponse> Handle(RaftRequest request)
+    {
+        switch (request)
+        {
+            case RaftRequest.Ping:
+                return new RaftResponse(log.Term, IsAccepted: true);
+            case RaftRequest.PreVote preVote:
+                var committed = log.LastCommitted;
+                return (promise.IsInForce ? Rejection() : await cluster.Handle(preVote)) with { Committed = committed };
+        }
+
+        // By then the sender has stopped waiting. Without the limit, its retries would pile up while this member's disk is stalled.
+        if (!await _turn.WaitAsync(maxWait))
+        {
+            throw new TimeoutException("An earlier request is still waiting for the disk.");
+        }
+
+        try
+        {
+            if (request is RaftRequest.Vote vote)
+            {
+                return promise.IsInForce ? Rejection() : await cluster.Handle(vote);
+            }
+
+            if (request.Term < log.Term)
+            {
+                return Rejection();
+            }
+
+            promise.Renew();
+            return request is RaftRequest.Append append ? await Append(append) : await Install((RaftRequest.Snapshot)request);
+        }
+        finally
+        {
+            _turn.Release();
+        }
+    }
+
+    private RaftResponse Rejection() => new(log.Term, IsAccepted: false);
+
+    private async Task<RaftResponse> Append(RaftRequest.Append request)
+    {
+        // Committed entries match every leader's. The library would reject a request that starts before the base, and all earlier ones that follow.
+        var (committed, term) = log.LastCommitted;
+        if (request.PreviousIndex < committed)
+        {
+            var skipped = (int)Math.Min(committed - request.PreviousIndex, request.Entries.Count);
+            request = request with { PreviousIndex = committed, PreviousTerm = term, Entries = [.. request.Entries.Skip(skipped)] };
+        }
+
+        var response = await cluster.Handle(request);
+        return response.IsAccepted ? response : response with { LastPossibleMatch = log.LastPossibleMatch(request.PreviousIndex) };
+    }
+
+    private async Task<RaftResponse> Install(RaftRequest.Snapshot request)
+    {
+        var isNeeded = request.Base.Index > log.CommitIndex;
+        if (isNeeded && snapshots.HasOrFetches(request.Base.Index, request.From))
+        {
+            return await cluster.Handle(request);
+        }
+
+        // To the library this is a heartbeat that matches nothing. It would reject a snapshot that is not needed, and the leader would send it forever.
+        var response = await cluster.Handle(new RaftRequest.Append(request.From, request.Term, long.MaxValue, 0, [], 0));
+        return new RaftResponse(response.Term, IsAccepted: !isNeeded && response.Term <= request.Term);
+    }
+}

@@ -1,0 +1,17 @@
+namespace Granary.Replication.Raft.Consensus;
+
+/// <summary>
+/// The follower's side of the leader lease: after each request from a leader, it votes for no candidate, itself included, for one election timeout.
+/// </summary>
+/// <remarks>
+/// The library has a similar rule, but it does not cover a process that has just started and forgotten its promise, or a snapshot that is not installed. It
+/// also checks the rule before it takes its lock, so a vote can overtake the heartbeat that forbids it.
+/// </remarks>
+internal sealed class VotePromise(TimeSpan duration, TimeProvider clock)
+{
+    private long _until;
+
+    public bool IsInForce => clock.GetTimestamp() < Interlocked.Read(ref _until);
+
+    public void Renew() => Interlocked.Exchange(ref _until, clock.GetTimestamp() + (long)(duration.TotalSeconds * clock.TimestampFrequency));
+}

@@ -1,0 +1,222 @@
+using System.Diagnostics.CodeAnalysis;
+using DotNext.IO.Log;
+using DotNext.Net.Cluster;
+using DotNext.Net.Cluster.Consensus.Raft;
+using Granary.Replication.Engines;
+using Granary.Replication.Raft.Consensus;
+using Granary.Replication.Raft.Storage;
+using Granary.Replication.Raft.Transport;
+using Microsoft.Extensions.Logging;
+
+namespace Granary.Replication.Raft.Library;
+
+/// <summary>The library's node, which runs elections, replication and voter changes. This class keeps its member list equal to the log's voters.</summary>
+internal sealed class LibraryCluster : RaftCluster<Peer>
+{
+    // The rounds of replication in which a new voter must catch up. They follow each other without a pause.
+    private const int CatchUpRounds = 16;
+
+    private readonly LibraryState _state;
+    private readonly RaftLog _log;
+    private readonly RaftOptions _options;
+    private readonly IRaftTransport _transport;
+    private readonly VotePromise _promise;
+    private readonly ILogger _logger;
+    private readonly SemaphoreSlim _voterChange = new(1);
+    private readonly Signal _votersApplied = new();
+    private volatile VoterSet? _appliedVoters;
+    private Task _followingVoters = Task.CompletedTask;
+
+    [SetsRequiredMembers]
+    public LibraryCluster(LibraryState state, RaftLog log, RaftOptions options, IRaftTransport transport, VotePromise promise, ILogger logger)
+        : base(new Settings(options.Times))
+    {
+        AuditTrail = state;
+        (_state, _log, _options, _transport, _promise, _logger) = (state, log, options, transport, promise, logger);
+    }
+
+    public Safeguards Safeguards => _log.Safeguards;
+
+    /// <summary>False while the library's member list lags the log. A candidate could otherwise lag by two voter changes, and win with a disjoint quorum.</summary>
+    public bool MayCampaign => HasCurrentVoters && MayVoteForItself;
+
+    public bool MayVoteForItself => !_promise.IsInForce;
+
+    protected override ILogger Logger => _logger;
+
+    private bool HasCurrentVoters => ReferenceEquals(_appliedVoters, _log.Voters);
+
+    /// <param name="isAlone">Whether this member is the only voter. The library then makes it the leader of its old term, so a new term is started first.</param>
+    /// <param name="cancellationToken">A token that cancels the start.</param>
+    public async Task Start(bool isAlone, CancellationToken cancellationToken)
+    {
+        if (isAlone)
+        {
+            _log.TryPropose(new RaftEntry(await _state.StartCampaign(), EntryKind.Data, default));
+        }
+
+        await ApplyVoters(cancellationToken);
+        await StartAsync(cancellationToken);
+        StartFollowing();
+        _followingVoters = Task.Run(FollowVoters, CancellationToken.None);
+    }
+
+    public async Task Stop()
+    {
+        await StopAsync(CancellationToken.None);
+        await _followingVoters;
+        await DisposeAsync();
+    }
+
+    /// <summary>Returns whether this member is the leader and has committed the first entry of its term.</summary>
+    public bool TryGetLeadership(out long term, out CancellationToken lost)
+    {
+        // Not the log's term: the library stores a higher term before it steps down, and a proposal in that term would impersonate its leader.
+        lost = LeadershipToken;
+        term = _state.CampaignTerm;
+        return !lost.IsCancellationRequested;
+    }
+
+    /// <summary>Runs a voter change alone, once the previous one is committed and in force. The library would derive it from an outdated set otherwise.</summary>
+    public async Task WithSettledVoters(Func<CancellationToken, Task> change, CancellationToken cancellationToken)
+    {
+        await _voterChange.WaitAsync(cancellationToken);
+        try
+        {
+            await _log.WaitForCommit(_log.PendingVoterChange, cancellationToken);
+            for (var applied = _votersApplied.Next; !HasCurrentVoters; applied = _votersApplied.Next)
+            {
+                await applied.WaitAsync(cancellationToken);
+            }
+
+            await change(cancellationToken);
+
+            // The caller may shut a removed member down now, so the commit must survive a restart.
+            await _log.Flush();
+        }
+        finally
+        {
+            _voterChange.Release();
+        }
+    }
+
+    /// <returns>False if the member has not caught up.</returns>
+    public async Task<bool> AddVoter(ulong member, CancellationToken cancellationToken)
+    {
+        using var peer = NewPeer(member);
+        using var voters = new LibraryVoters(_log.Voters);
+        return await AddMemberAsync(peer, CatchUpRounds, voters, static peer => peer.MemberId, cancellationToken);
+    }
+
+    public async Task RemoveVoter(ulong member, CancellationToken cancellationToken)
+    {
+        using var voters = new LibraryVoters(_log.Voters);
+        await RemoveMemberAsync(Peer.IdOf(member), voters, static peer => peer.MemberId, cancellationToken);
+    }
+
+    public RaftRequest.PreVote NewPreVote(long lastIndex, long lastTerm)
+    {
+        var committed = _log.LastCommitted;
+        return new RaftRequest.PreVote(_options.MemberId, _log.Term, lastIndex, lastTerm, committed);
+    }
+
+    /// <summary>Adopts the term and the commit index of the other side of a pre-vote. Without either, a majority can fail to elect a leader forever.</summary>
+    /// <remarks>
+    /// The library ignores the term, so the member with the longest log can keep asking for a term that the others have passed. And a member that does not
+    /// count itself as a voter does not campaign, but rejects candidates with a shorter log. That blocks the election if it has removed itself and the others
+    /// do not know that this is committed, or if it was added and does not know.
+    /// </remarks>
+    public async Task LearnFromPreVote(long term, (long Index, long Term) committed, CancellationToken cancellationToken)
+    {
+        if (term > _log.Term)
+        {
+            // A vote request that no log can satisfy only raises the term. The library ignores it while there is a leader.
+            await VoteAsync(AnyKnownMember(), term, lastLogIndex: -1, lastLogTerm: -1, stateVersion: 0, cancellationToken);
+        }
+
+        // The term must be adopted first: from then on, every leader that this member accepts has the committed entry.
+        if (term <= _log.Term && _log.TermAt(committed.Index) == committed.Term)
+        {
+            await _log.Commit(committed.Index, cancellationToken);
+        }
+    }
+
+    public async Task<RaftResponse> Handle(RaftRequest.PreVote request)
+    {
+        await LearnFromPreVote(request.Term, request.Committed, CancellationToken.None);
+        var result = await PreVoteAsync(AnyKnownMember(), request.Term + 1, request.LastIndex, request.LastTerm, stateVersion: 0, CancellationToken.None);
+        return new RaftResponse(result.Term, result.Value == PreVoteResult.Accepted);
+    }
+
+    /// <summary>Handles a vote request. Only one may be in progress at a time.</summary>
+    public async Task<RaftResponse> Handle(RaftRequest.Vote request)
+    {
+        _state.Candidate = request.From;
+        var result = await VoteAsync(AnyKnownMember(), request.Term, request.LastIndex, request.LastTerm, stateVersion: 0, CancellationToken.None);
+        return new RaftResponse(result.Term, result.Value);
+    }
+
+    public async Task<RaftResponse> Handle(RaftRequest.Append request)
+    {
+        var entries = new LogEntryProducer<LibraryEntry>(new LibraryBatch(new LogSlice(null, request.Entries), isPartial: false));
+        var result = await AppendEntriesAsync(
+            Peer.IdOf(request.From), request.Term, entries, request.PreviousIndex, request.PreviousTerm, request.CommitIndex, stateVersion: 0, CancellationToken.None);
+        return ResponseOf(result.Term, result.Value.Result);
+    }
+
+    public async Task<RaftResponse> Handle(RaftRequest.Snapshot request)
+    {
+        var result = await InstallSnapshotAsync(Peer.IdOf(request.From), request.Term, LibraryEntry.Of(request.Base), request.Base.Index, stateVersion: 0, CancellationToken.None);
+        return ResponseOf(result.Term, result.Value);
+    }
+
+    private static RaftResponse ResponseOf(long term, HeartbeatResult result) => new(term, result is HeartbeatResult.Replicated or HeartbeatResult.ReplicatedWithLeaderTerm);
+
+    // The library votes only for members of its own list. A lagging voter does not know a new one, which may be the only member that can be elected.
+    private ClusterMemberId AnyKnownMember() => Members.FirstOrDefault()?.Id ?? default;
+
+    private Peer NewPeer(ulong member) =>
+        new(this, member, _options, member == _options.MemberId ? null : new PeerLink(_transport, _options.MemberId, member, _options.Times));
+
+    // In the background, because the library commits a follower's entries under the lock that a change of its member list needs.
+    private async Task FollowVoters()
+    {
+        try
+        {
+            for (var changed = _log.NextVoterChange; ; changed = _log.NextVoterChange)
+            {
+                await (HasCurrentVoters ? changed.WaitAsync(LifecycleToken) : ApplyVoters(LifecycleToken));
+            }
+        }
+        catch (OperationCanceledException)
+        {
+            // The node is stopping.
+        }
+    }
+
+    private async Task ApplyVoters(CancellationToken cancellationToken)
+    {
+        VoterSet voters;
+        await using (var change = await ChangeConfigurationAsync(cancellationToken))
+        {
+            voters = _log.Voters;
+            var known = change.Members.Values.ToList();
+            known.Where(peer => !voters.Ids.Contains(peer.MemberId)).ToList().ForEach(change.MarkAsRemoved);
+            voters.Ids.Except(known.Select(static peer => peer.MemberId)).Select(NewPeer).ToList().ForEach(change.MarkAsAdded);
+        }
+
+        _appliedVoters = voters;
+        _votersApplied.Notify();
+    }
+
+    private sealed class Settings(ClusterTimes times) : IClusterMemberConfiguration
+    {
+        public double HeartbeatThreshold => times.HeartbeatInterval / times.LeaseTime;
+
+        public ElectionTimeout ElectionTimeout => new() { LowerValue = (int)times.LeaseTime.TotalMilliseconds, UpperValue = (int)(2 * times.LeaseTime.TotalMilliseconds) };
+
+        public bool Standby => false;
+
+        public bool IsLeaderLeaseEnabled => false;
+    }
+}

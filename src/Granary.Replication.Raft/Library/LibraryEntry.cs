@@ -1,0 +1,35 @@
+using DotNext.IO;
+using DotNext.Net.Cluster.Consensus.Raft;
+using Granary.Replication.Raft.Storage;
+
+namespace Granary.Replication.Raft.Library;
+
+/// <summary>An entry, or the base of a log, as the library sees it.</summary>
+internal sealed class LibraryEntry(RaftEntry entry, LogBase? snapshot = null) : IRaftLogEntry
+{
+    public RaftEntry Entry => entry;
+
+    public LogBase? Snapshot => snapshot;
+
+    /// <summary>The index of a proposal once the log has accepted it; otherwise 0.</summary>
+    public long Index { get; set; }
+
+    public long Term => entry.Term;
+
+    public bool IsSnapshot => snapshot is not null;
+
+    public bool IsConfiguration => entry.Kind == EntryKind.Voters;
+
+    public bool IsReusable => true;
+
+    public long? Length => entry.Payload.Length;
+
+    public static LibraryEntry Of(LogBase snapshot) => new(new RaftEntry(snapshot.Term, EntryKind.Data, default), snapshot);
+
+    /// <summary>Converts any entry, including those that the library creates itself.</summary>
+    public static async ValueTask<RaftEntry> Convert<T>(T entry, CancellationToken cancellationToken)
+        where T : IRaftLogEntry =>
+        (entry as LibraryEntry)?.Entry ?? new RaftEntry(entry.Term, entry.IsConfiguration ? EntryKind.Voters : EntryKind.Data, await entry.ToByteArrayAsync(token: cancellationToken));
+
+    ValueTask IDataTransferObject.WriteToAsync<TWriter>(TWriter writer, CancellationToken token) => writer.WriteAsync(entry.Payload, null, token);
+}

@@ -1,0 +1,114 @@
+using System.Runtime.CompilerServices;
+using DotNext.IO.Log;
+using DotNext.Net.Cluster;
+using DotNext.Net.Cluster.Consensus.Raft;
+using DotNext.Net.Cluster.Consensus.Raft.StateMachine;
+using Granary.Replication.Raft.Consensus;
+using Granary.Replication.Raft.Storage;
+
+namespace Granary.Replication.Raft.Library;
+
+/// <summary>The <see cref="RaftLog"/> as the library's persistent state.</summary>
+/// <remarks>
+/// <see cref="IPersistentState"/> has an internal member, so it can be implemented only by deriving from the library's own log and implementing the interface
+/// again. That base class is never constructed: it would create files and start background work. A member that is missing here therefore throws, instead of
+/// silently using the base class's empty log.
+/// </remarks>
+internal sealed class LibraryState : WriteAheadLog, IPersistentState
+{
+    private RaftLog _log = null!;
+    private RaftOptions _options = null!;
+    private long _campaignTerm;
+
+    private LibraryState()
+        : base(null!, null!)
+    {
+    }
+
+    /// <summary>The candidate whose vote request the library is handling. The library's own ID for the sender may stand for another member.</summary>
+    public ulong Candidate { get; set; }
+
+    /// <summary>The last term in which this member was a candidate.</summary>
+    public long CampaignTerm => Interlocked.Read(ref _campaignTerm);
+
+    long IPersistentState.Term => _log.Term;
+
+    int IPersistentState.Version => 0;
+
+    bool IAuditTrail.IsLogEntryLengthAlwaysPresented => true;
+
+    long IAuditTrail.LastEntryIndex => _log.LastIndex;
+
+    long IAuditTrail.LastCommittedEntryIndex => _log.CommitIndex;
+
+    [System.Diagnostics.CodeAnalysis.SuppressMessage("Usage", "CA1816", Justification = "The base class's finalizer must not run on an object that it has not initialized.")]
+    public static LibraryState Create(RaftLog log, RaftOptions options)
+    {
+        var state = (LibraryState)RuntimeHelpers.GetUninitializedObject(typeof(LibraryState));
+        GC.SuppressFinalize(state);
+        (state._log, state._options) = (log, options);
+        return state;
+    }
+
+    /// <summary>Starts the next term with a vote for this member, and returns the term.</summary>
+    public async ValueTask<long> StartCampaign()
+    {
+        var term = _log.Term + 1;
+        Interlocked.Exchange(ref _campaignTerm, term);
+        await _log.SaveVote(term, _options.MemberId);
+        return term;
+    }
+
+    bool IPersistentState.IsVotedFor(in ClusterMemberId id) => _log.VotedFor is var votedFor && (votedFor == 0 || votedFor == Candidate);
+
+    ValueTask IPersistentState.UpdateVotedForAsync(ClusterMemberId member, CancellationToken token) => new(_log.SaveVote(_log.Term, Candidate));
+
+    ValueTask<long> IPersistentState.IncrementTermAsync(ClusterMemberId member, CancellationToken token) => StartCampaign();
+
+    ValueTask IPersistentState.UpdateTermAsync(long term, bool resetLastVote, CancellationToken token) => new(_log.SaveVote(term, resetLastVote ? 0 : _log.VotedFor));
+
+    Task IAuditTrail.InitializeAsync(CancellationToken token) => Task.CompletedTask;
+
+    // To the library, an entry is applied when it is committed. The state machine applies it later.
+    ValueTask IAuditTrail.WaitForApplyAsync(long index, CancellationToken token) => new(_log.WaitForCommit(index, token));
+
+    ValueTask IAuditTrail.WaitForApplyAsync(CancellationToken token) => new(_log.NextCommit.WaitAsync(token));
+
+    ValueTask<long> IAuditTrail.CommitAsync(long endIndex, CancellationToken token) => _log.Commit(endIndex, token);
+
+    async ValueTask<long> IAuditTrail<IRaftLogEntry>.AppendAsync<T>(T entry, CancellationToken token)
+    {
+        var index = _log.TryPropose(await LibraryEntry.Convert(entry, token)) ?? throw new NotLeaderException();
+        (entry as LibraryEntry)?.Index = index;
+        return index;
+    }
+
+    ValueTask IAuditTrail<IRaftLogEntry>.AppendAsync<T>(T entry, long startIndex, CancellationToken token) =>
+        new(_log.Install((entry as LibraryEntry)?.Snapshot ?? throw new NotSupportedException("Only a snapshot can be appended at a given index.")));
+
+    async ValueTask IAuditTrail<IRaftLogEntry>.AppendAsync<T>(ILogEntryProducer<T> entries, long startIndex, bool skipCommitted, CancellationToken token)
+    {
+        var accepted = new List<RaftEntry>();
+        while (await entries.MoveNextAsync())
+        {
+            accepted.Add(await LibraryEntry.Convert(entries.Current, token));
+        }
+
+        await _log.Accept(startIndex, accepted).WaitAsync(token);
+    }
+
+    ValueTask<TResult> IAuditTrail.ReadAsync<TResult>(ILogEntryConsumer<ILogEntry, TResult> reader, long startIndex, long endIndex, CancellationToken token) =>
+        ((IAuditTrail<IRaftLogEntry>)this).ReadAsync((ILogEntryConsumer<IRaftLogEntry, TResult>)reader, startIndex, endIndex, token);
+
+    ValueTask<TResult> IAuditTrail<IRaftLogEntry>.ReadAsync<TResult>(ILogEntryConsumer<IRaftLogEntry, TResult> reader, long startIndex, long endIndex, CancellationToken token)
+    {
+        var slice = _log.Read(startIndex, endIndex, _options.MaxBatchBytes);
+        if (startIndex == endIndex && slice is { Snapshot: null, Entries: [] })
+        {
+            // The library reads the last entry's term without a lock, and stops for good if a cut has removed that entry meanwhile. Term 0 wins no vote.
+            slice = new LogSlice(null, [new RaftEntry(0, EntryKind.Data, default)]);
+        }
+
+        return reader.ReadAsync<LibraryEntry, LibraryBatch>(new LibraryBatch(slice, isPartial: startIndex + slice.Entries.Count <= endIndex), slice.Snapshot?.Index, token);
+    }
+}

@@ -1,0 +1,117 @@
+using System.Buffers.Binary;
+using System.Net;
+using DotNext.IO;
+using DotNext.Net.Cluster;
+using DotNext.Net.Cluster.Consensus.Raft;
+using Granary.Replication.Raft.Consensus;
+using Granary.Replication.Raft.Transport;
+
+namespace Granary.Replication.Raft.Library;
+
+/// <summary>A voter as the library sees it: it turns the library's calls into requests, and their responses into the library's results.</summary>
+/// <param name="cluster">This process's node.</param>
+/// <param name="memberId">The voter, which may be this member.</param>
+/// <param name="options">This member's settings.</param>
+/// <param name="link">The link to the voter; null if it is this member.</param>
+internal sealed class Peer(LibraryCluster cluster, ulong memberId, RaftOptions options, PeerLink? link) : IRaftClusterMember, IDisposable
+{
+    private IRaftClusterMember.ReplicationState _state;
+
+    public event Action<ClusterMemberStatusChangedEventArgs> MemberStatusChanged
+    {
+        add => throw Unused();
+        remove => throw Unused();
+    }
+
+    public ulong MemberId => memberId;
+
+    public ClusterMemberId Id { get; } = IdOf(memberId);
+
+    // The library uses it only in its log and its metrics.
+    public EndPoint EndPoint { get; } = new DnsEndPoint($"{memberId:x}", 0);
+
+    public bool IsLeader => ReferenceEquals(cluster.Leader, this);
+
+    public bool IsRemote => link is not null;
+
+    public ClusterMemberStatus Status => ClusterMemberStatus.Unknown;
+
+    ref IRaftClusterMember.ReplicationState IRaftClusterMember.State => ref _state;
+
+    public static ClusterMemberId IdOf(ulong memberId)
+    {
+        Span<byte> bytes = stackalloc byte[ClusterMemberId.Size];
+        bytes.Clear();
+        BinaryPrimitives.WriteUInt64LittleEndian(bytes, memberId);
+        return new ClusterMemberId(bytes);
+    }
+
+    public async Task<Result<PreVoteResult>> PreVoteAsync(long term, long lastLogIndex, long lastLogTerm, CancellationToken token)
+    {
+        var response = !cluster.MayCampaign ? new RaftResponse(term, IsAccepted: false)
+            : link is null ? new RaftResponse(term, IsAccepted: true)
+            : await Send(cluster.NewPreVote(lastLogIndex, lastLogTerm), token);
+        await cluster.LearnFromPreVote(response.Term, response.Committed, token);
+        return new() { Term = response.Term, Value = response.IsAccepted ? PreVoteResult.Accepted : PreVoteResult.RejectedByFollower };
+    }
+
+    public async Task<Result<bool>> VoteAsync(long term, long lastLogIndex, long lastLogTerm, CancellationToken token)
+    {
+        var response = link is null ? new RaftResponse(term, cluster.MayVoteForItself) : await Send(new RaftRequest.Vote(options.MemberId, term, lastLogIndex, lastLogTerm), token);
+        return new() { Term = response.Term, Value = response.IsAccepted };
+    }
+
+    async Task<Result<ReplicationStatus>> IRaftClusterMember.AppendEntriesAsync<TEntry, TList>(
+        long term, TList entries, long prevLogIndex, long prevLogTerm, long commitIndex, CancellationToken token)
+    {
+        var batch = (LibraryBatch)(object)entries;
+        var response = await Send(new RaftRequest.Append(options.MemberId, term, prevLogIndex, prevLogTerm, batch.Entries, commitIndex), token);
+        var lastTerm = batch.Entries.Count > 0 ? batch.Entries[^1].Term : prevLogTerm;
+        return new() { Term = response.Term, Value = new() { Result = ResultOf(response, lastTerm == term, batch.IsPartial), LastIndex = response.LastPossibleMatch } };
+    }
+
+    public async Task<Result<HeartbeatResult>> InstallSnapshotAsync(
+        long term, IRaftLogEntry snapshot, long snapshotIndex, IDataTransferObject configuration, long configurationVersion, CancellationToken token)
+    {
+        var response = await Send(new RaftRequest.Snapshot(options.MemberId, term, ((LibraryEntry)snapshot).Snapshot!), token);
+        return new() { Term = response.Term, Value = ResultOf(response, snapshot.Term == term, isPartial: true) };
+    }
+
+    public ValueTask CancelPendingRequestsAsync() => default;
+
+    public ValueTask<IReadOnlyDictionary<string, string>> GetMetadataAsync(bool refresh, CancellationToken token) => throw Unused();
+
+    public Task<bool> ResignAsync(CancellationToken token) => throw Unused();
+
+    public Task<long?> SynchronizeAsync(long commitIndex, CancellationToken token) => throw Unused();
+
+    public void Dispose()
+    {
+    }
+
+    private static NotSupportedException Unused() => new("Granary does not use this part of the consensus library.");
+
+    // The library commits the median of the indexes acknowledged so far in a round, not of all voters. That is safe only if they are all the same index. With
+    // four or five voters, one lower acknowledgement would let it commit an entry that only two of them have.
+    private HeartbeatResult ResultOf(RaftResponse response, bool endsInOwnTerm, bool isPartial) =>
+        !response.IsAccepted ? HeartbeatResult.Rejected
+        : endsInOwnTerm && !(isPartial && cluster.Safeguards.HasFlag(Safeguards.PartialAcknowledgement)) ? HeartbeatResult.ReplicatedWithLeaderTerm
+        : HeartbeatResult.Replicated;
+
+    private async Task<RaftResponse> Send(RaftRequest request, CancellationToken token)
+    {
+        // The library does not wait for a replication in progress when it steps down. It cancels this token before the next leader's entries are accepted, so
+        // a request that passes this check was read entirely from the log of its own term.
+        token.ThrowIfCancellationRequested();
+        try
+        {
+            return await link!.Send(request, token);
+        }
+        catch (Exception exception)
+        {
+            // Any other exception from a vote would make the library stop for good.
+            token.ThrowIfCancellationRequested();
+            throw new MemberUnavailableException(this, exception.Message, exception);
+        }
+    }
+}

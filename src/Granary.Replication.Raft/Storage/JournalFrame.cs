@@ -1,0 +1,87 @@
+using Granary.Storage.Replicas;
+
+namespace Granary.Replication.Raft.Storage;
+
+/// <summary>One change to a member's Raft state, as a record of its journal: a type byte, varints, and then a payload to the end of the record.</summary>
+internal abstract record JournalFrame
+{
+    /// <summary>The size limit of everything before the payload of an entry.</summary>
+    public const int MaxEntryHeadBytes = 22;
+
+    private const byte VoteType = 1;
+    private const byte EntryType = 2;
+    private const byte BaseType = 3;
+    private const byte CommitType = 4;
+
+    /// <exception cref="InvalidDataException">The record is not a frame.</exception>
+    public static JournalFrame Decode(ReadOnlySpan<byte> record)
+    {
+        var reader = new ByteReader(record);
+        return reader.Byte() switch
+        {
+            VoteType => new Vote(reader.Varint(), (ulong)reader.Varint()),
+            EntryType => new Entry(reader.Varint(), new RaftEntry(reader.Varint(), KindOf(reader.Byte()), reader.Rest.ToArray())),
+            BaseType => new Base(
+                new Vote(reader.Varint(), (ulong)reader.Varint()), reader.Varint(), new LogBase(reader.Varint(), reader.Varint(), VoterSet.Decode(reader.Rest))),
+            CommitType => new Commit(reader.Varint()),
+            var type => throw new InvalidDataException($"the Raft journal has a record of the unknown type {type}"),
+        };
+    }
+
+    /// <summary>Writes everything but the payload, and returns the payload.</summary>
+    public abstract ReadOnlyMemory<byte> Encode(ByteWriter head);
+
+    private static EntryKind KindOf(byte value) =>
+        Enum.IsDefined((EntryKind)value) ? (EntryKind)value : throw new InvalidDataException($"the Raft journal has an entry of the unknown kind {value}");
+
+    /// <summary>The current term, and the member that this one voted for in it; 0 for none.</summary>
+    public sealed record Vote(long Term, ulong Candidate) : JournalFrame
+    {
+        public override ReadOnlyMemory<byte> Encode(ByteWriter head)
+        {
+            head.Byte(VoteType);
+            head.Varint(Term);
+            head.Varint((long)Candidate);
+            return default;
+        }
+    }
+
+    /// <summary>An entry. If the log already has that index, the entry replaces it and everything after it.</summary>
+    public sealed record Entry(long Index, RaftEntry Value) : JournalFrame
+    {
+        public override ReadOnlyMemory<byte> Encode(ByteWriter head)
+        {
+            head.Byte(EntryType);
+            head.Varint(Index);
+            head.Varint(Value.Term);
+            head.Byte((byte)Value.Kind);
+            return Value.Payload;
+        }
+    }
+
+    /// <summary>A committed index. It is stored only after a voter change, so that the change is still in force after a restart.</summary>
+    public sealed record Commit(long Index) : JournalFrame
+    {
+        public override ReadOnlyMemory<byte> Encode(ByteWriter head)
+        {
+            head.Byte(CommitType);
+            head.Varint(Index);
+            return default;
+        }
+    }
+
+    /// <summary>A new base. The log keeps only the entries after it, through <paramref name="LastIndex"/>. It repeats the vote, so that older frames can be recycled.</summary>
+    public sealed record Base(Vote CurrentVote, long LastIndex, LogBase Value) : JournalFrame
+    {
+        public override ReadOnlyMemory<byte> Encode(ByteWriter head)
+        {
+            head.Byte(BaseType);
+            head.Varint(CurrentVote.Term);
+            head.Varint((long)CurrentVote.Candidate);
+            head.Varint(LastIndex);
+            head.Varint(Value.Index);
+            head.Varint(Value.Term);
+            return Value.Voters.Encode();
+        }
+    }
+}

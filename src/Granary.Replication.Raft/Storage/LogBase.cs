@@ -1,0 +1,11 @@
+namespace Granary.Replication.Raft.Storage;
+
+/// <summary>The last entry that the log no longer holds. The state machine has everything up to it, so it also describes a snapshot.</summary>
+/// <param name="Index">The entry's index.</param>
+/// <param name="Term">The entry's term.</param>
+/// <param name="Voters">The voters as of that entry.</param>
+public sealed record LogBase(long Index, long Term, VoterSet Voters)
+{
+    /// <summary>The base of a member that has not received anything yet.</summary>
+    public static LogBase None { get; } = new(0, 0, new VoterSet([]));
+}

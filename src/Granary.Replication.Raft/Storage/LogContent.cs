@@ -1,0 +1,72 @@
+namespace Granary.Replication.Raft.Storage;
+
+/// <summary>
+/// The Raft state that a sequence of journal frames describes. The running log and the replay at start apply frames in the same way, so they cannot disagree.
+/// </summary>
+/// <remarks>
+/// A replay starts at the oldest record that has not been recycled, which can be anywhere. Until the last <see cref="JournalFrame.Base"/>, the entries
+/// therefore need not start at the base.
+/// </remarks>
+internal sealed class LogContent
+{
+    private readonly List<(RaftEntry Entry, long Position)> _entries = [];
+    private long _firstIndex = 1;
+    private bool _isMissingEntries;
+
+    public JournalFrame.Vote Vote { get; private set; } = new(0, 0);
+
+    public LogBase Base { get; private set; } = LogBase.None;
+
+    public long StoredCommitIndex { get; private set; }
+
+    public long LastIndex => _firstIndex + _entries.Count - 1;
+
+    /// <summary>Whether every entry after the base is present.</summary>
+    public bool IsComplete => !_isMissingEntries && _firstIndex == Base.Index + 1;
+
+    /// <summary>An entry after the base.</summary>
+    public RaftEntry this[long index] => _entries[(int)(index - _firstIndex)].Entry;
+
+    /// <summary>The position in the journal of an entry after the base.</summary>
+    public long PositionOf(long index) => _entries[(int)(index - _firstIndex)].Position;
+
+    /// <summary>The term of an entry; null if it is before the base or after the last entry.</summary>
+    public long? TermAt(long index) => index == Base.Index ? Base.Term : index > Base.Index && index <= LastIndex ? this[index].Term : null;
+
+    public void Apply(long position, JournalFrame frame)
+    {
+        switch (frame)
+        {
+            case JournalFrame.Vote vote:
+                Vote = vote;
+                break;
+
+            case JournalFrame.Commit commit:
+                StoredCommitIndex = commit.Index;
+                break;
+
+            case JournalFrame.Entry(var index, var entry):
+                Keep(_firstIndex, index - 1);
+                _isMissingEntries |= _entries.Count > 0 && index != LastIndex + 1;
+                _firstIndex = index - _entries.Count;
+                _entries.Add((entry, position));
+                break;
+
+            case JournalFrame.Base(var vote, var lastIndex, var newBase):
+                (Vote, Base) = (vote, newBase);
+                Keep(newBase.Index + 1, lastIndex);
+                _firstIndex = _entries.Count > 0 ? _firstIndex : lastIndex + 1;
+                _isMissingEntries = LastIndex != lastIndex;
+                break;
+        }
+    }
+
+    private void Keep(long first, long last)
+    {
+        var end = (int)Math.Clamp(last - _firstIndex + 1, 0, _entries.Count);
+        _entries.RemoveRange(end, _entries.Count - end);
+        var start = (int)Math.Clamp(first - _firstIndex, 0, _entries.Count);
+        _entries.RemoveRange(0, start);
+        _firstIndex += start;
+    }
+}

@@ -1,0 +1,321 @@
+using Granary.Log;
+using Granary.Mvcc.Errors;
+
+namespace Granary.Replication.Raft.Storage;
+
+/// <summary>A member's Raft state: its term, its vote and its log. The entries after the base are in memory, and every change is in a journal on disk.</summary>
+/// <remarks>
+/// <para>Invariants:</para>
+/// <list type="number">
+/// <item>A method that returns a task completes only when its change is durable. A member sends no vote and no acknowledgement before that.</item>
+/// <item>The commit index never exceeds the durable entries, and a committed entry is never replaced.</item>
+/// <item>The log is cut only at an entry whose term conflicts with the leader's, so a delayed or duplicated request removes nothing.</item>
+/// <item>
+/// At most one voter change is uncommitted, and it adds or removes one voter. So every voter change but the last is committed, even if a crash has lost the
+/// record of its commit. A member's voters therefore lag its log by at most one change, and such quorums overlap.
+/// </item>
+/// </list>
+/// </remarks>
+public sealed class RaftLog : IDisposable
+{
+    private readonly Lock _gate = new();
+    private readonly LogContent _content = new();
+    private readonly CommitWaiters _waiters = new();
+    private readonly Signal _committed = new();
+    private readonly Signal _votersChanged = new();
+    private readonly Journal _journal;
+    private readonly Safeguards _safeguards;
+    private long _lastPosition;
+    private long _commitIndex;
+    private volatile VoterSet _voters;
+
+    /// <summary>Replays the journal. A new log has no voters; see <see cref="Bootstrap"/>.</summary>
+    /// <param name="openJournal">Opens the record log, and replays all records that it still has.</param>
+    /// <exception cref="InvalidDataException">The journal is not a Raft journal, or lacks entries.</exception>
+    public RaftLog(Func<ReplayRecord, IRecordLog> openJournal)
+        : this(openJournal, Safeguards.All)
+    {
+    }
+
+    internal RaftLog(Func<ReplayRecord, IRecordLog> openJournal, Safeguards safeguards)
+    {
+        _safeguards = safeguards;
+        var records = openJournal((position, record) => _content.Apply(_lastPosition = position, JournalFrame.Decode(record)));
+        if (!_content.IsComplete)
+        {
+            records.Dispose();
+            throw new InvalidDataException($"the Raft journal lacks entries after index {_content.Base.Index}: a log segment is missing");
+        }
+
+        (_commitIndex, _voters) = (_content.Base.Index, _content.Base.Voters);
+        _journal = new Journal(records, _lastPosition);
+        AdvanceCommit(Math.Max(_content.StoredCommitIndex, VoterChanges(_commitIndex, _content.LastIndex).SkipLast(1).LastOrDefault()));
+    }
+
+    public long Term => Locked(static log => log._content.Vote.Term);
+
+    /// <summary>The member that this one voted for in the current term; 0 for none.</summary>
+    public ulong VotedFor => Locked(static log => log._content.Vote.Candidate);
+
+    public LogBase Base => Locked(static log => log._content.Base);
+
+    public long LastIndex => Locked(static log => log._content.LastIndex);
+
+    /// <summary>The last entry that this process knows to be committed. It restarts near the base.</summary>
+    public long CommitIndex => Interlocked.Read(ref _commitIndex);
+
+    /// <summary>The voters as of the commit index.</summary>
+    public VoterSet Voters => _voters;
+
+    /// <summary>Completes with the cause when the log can no longer be written. The member must then stop.</summary>
+    public Task<Exception> Failed => _journal.Failed;
+
+    /// <summary>The index of the uncommitted voter change; 0 if there is none.</summary>
+    internal long PendingVoterChange => Locked(static log => log.VoterChanges(log._commitIndex, log._content.LastIndex).LastOrDefault());
+
+    internal (long Index, long Term) LastCommitted => Locked(static log => (log._commitIndex, log._content.TermAt(log._commitIndex)!.Value));
+
+    internal Task NextCommit => _committed.Next;
+
+    internal Task NextVoterChange => _votersChanged.Next;
+
+    internal Safeguards Safeguards => _safeguards;
+
+    /// <summary>
+    /// Makes a new log that of a founding member. All founders must pass the same voters. The log starts after index 1, so a member that joins later first
+    /// receives a snapshot, which names the voters.
+    /// </summary>
+    /// <exception cref="InvalidOperationException">The log is not new.</exception>
+    public Task Bootstrap(VoterSet voters)
+    {
+        lock (_gate)
+        {
+            return _lastPosition == 0
+                ? Rebase(new JournalFrame.Base(new JournalFrame.Vote(1, 0), 1, new LogBase(1, 1, voters)))
+                : throw new InvalidOperationException("Only a new Raft log can be bootstrapped.");
+        }
+    }
+
+    /// <summary>Reads entries, at least one and otherwise no more than a size. It stops at the last entry.</summary>
+    public LogSlice Read(long first, long last, long maxBytes)
+    {
+        lock (_gate)
+        {
+            if (first <= _content.Base.Index)
+            {
+                return new LogSlice(_content.Base, []);
+            }
+
+            var entries = new List<RaftEntry>();
+            for (var index = first; index <= Math.Min(last, _content.LastIndex) && ((maxBytes -= _content[index].Payload.Length) >= 0 || index == first); index++)
+            {
+                entries.Add(_content[index]);
+            }
+
+            return new LogSlice(null, entries);
+        }
+    }
+
+    /// <summary>Waits until an index is committed. It fails if the token is canceled first.</summary>
+    public Task WaitForCommit(long index, CancellationToken cancellationToken)
+    {
+        lock (_gate)
+        {
+            return cancellationToken.IsCancellationRequested ? Task.FromCanceled(cancellationToken)
+                : index <= _commitIndex ? Task.CompletedTask
+                : _waiters.Add(index, cancellationToken);
+        }
+    }
+
+    /// <summary>Discards the committed entries up to an index, whose effects the state machine has made durable. A member that needs them gets a snapshot.</summary>
+    public Task Trim(long index)
+    {
+        lock (_gate)
+        {
+            index = Math.Min(index, _commitIndex);
+            if (index <= _content.Base.Index)
+            {
+                return Task.CompletedTask;
+            }
+
+            var change = VoterChanges(_content.Base.Index, index).LastOrDefault();
+            var voters = change == 0 ? _content.Base.Voters : VoterSet.Decode(_content[change].Payload.Span);
+            return Rebase(new JournalFrame.Base(_content.Vote, _content.LastIndex, new LogBase(index, _content[index].Term, voters)));
+        }
+    }
+
+    public void Dispose() => _journal.Dispose();
+
+    /// <summary>The term of an entry; null if it has been trimmed or does not exist.</summary>
+    internal long? TermAt(long index)
+    {
+        lock (_gate)
+        {
+            return _content.TermAt(index);
+        }
+    }
+
+    /// <summary>The last index that may still match a leader whose entry at an index does not. A whole term is skipped at a time.</summary>
+    internal long LastPossibleMatch(long mismatch)
+    {
+        lock (_gate)
+        {
+            var index = Math.Min(mismatch, _content.LastIndex);
+            for (var term = _content.TermAt(mismatch); index > _commitIndex && _content.TermAt(index) == term;)
+            {
+                index--;
+            }
+
+            return index;
+        }
+    }
+
+    /// <summary>Completes when all changes so far are durable.</summary>
+    internal Task Flush() => Locked(static log => log._journal.WhenDurable(log._lastPosition));
+
+    internal Task SaveVote(long term, ulong candidate)
+    {
+        lock (_gate)
+        {
+            return _journal.WhenDurable(Stage(new JournalFrame.Vote(term, candidate)));
+        }
+    }
+
+    /// <summary>Appends an entry as the leader, without waiting for the flush. Returns its index, or null if its term is over.</summary>
+    /// <exception cref="EtcdException">The entry does not fit into a record of the journal.</exception>
+    internal long? TryPropose(RaftEntry entry)
+    {
+        // It would fail the journal of every member that receives it.
+        EtcdException.ThrowIf(entry.Payload.Length > _journal.MaxPayloadBytes ? EtcdError.RequestTooLarge : null);
+        lock (_gate)
+        {
+            if (entry.Term != _content.Vote.Term && _safeguards.HasFlag(Safeguards.ProposalTerm))
+            {
+                return null;
+            }
+
+            if (entry.Kind == EntryKind.Voters && (PendingVoterChange != 0 || VoterSet.Decode(entry.Payload.Span).Ids.SymmetricExcept(_voters.Ids).Count != 1))
+            {
+                throw new InvalidOperationException("A voter change must add or remove one voter, after the previous change has been committed.");
+            }
+
+            Stage(new JournalFrame.Entry(_content.LastIndex + 1, entry));
+            return _content.LastIndex;
+        }
+    }
+
+    /// <summary>Appends the leader's entries as a follower. The entry before the first one must match.</summary>
+    internal Task Accept(long first, IReadOnlyList<RaftEntry> entries)
+    {
+        lock (_gate)
+        {
+            for (var i = 0; i < entries.Count; i++)
+            {
+                var index = first + i;
+                if (index > _commitIndex && (_content.TermAt(index) != entries[i].Term || !_safeguards.HasFlag(Safeguards.CutOnlyAtConflict)))
+                {
+                    Stage(new JournalFrame.Entry(index, entries[i]));
+                }
+            }
+
+            // Even a heartbeat acknowledges the entry before it, which this member may have staged as a leader.
+            return _safeguards.HasFlag(Safeguards.FollowerFlush) ? Flush() : Task.CompletedTask;
+        }
+    }
+
+    /// <summary>Continues from a snapshot that the state machine has made durable. Later entries stay only if the log matches the snapshot.</summary>
+    internal Task Install(LogBase snapshot)
+    {
+        lock (_gate)
+        {
+            // The commit index may have passed the snapshot since the library checked it.
+            return snapshot.Index <= _commitIndex ? Flush() : Rebase(new JournalFrame.Base(_content.Vote, _content.TermAt(snapshot.Index) == snapshot.Term ? _content.LastIndex : snapshot.Index, snapshot));
+        }
+    }
+
+    /// <summary>Advances the commit index, once the entry is durable here. The library counts the leader toward the quorum without asking for a flush.</summary>
+    /// <returns>The number of newly committed entries.</returns>
+    internal async ValueTask<long> Commit(long index, CancellationToken cancellationToken)
+    {
+        Task durable;
+        lock (_gate)
+        {
+            durable = index > _commitIndex && _safeguards.HasFlag(Safeguards.LeaderFlush) ? _journal.WhenDurable(_content.PositionOf(index)) : Task.CompletedTask;
+        }
+
+        await durable.WaitAsync(cancellationToken);
+        lock (_gate)
+        {
+            cancellationToken.ThrowIfCancellationRequested();
+            return AdvanceCommit(index);
+        }
+    }
+
+    private T Locked<T>(Func<RaftLog, T> read)
+    {
+        lock (_gate)
+        {
+            return read(this);
+        }
+    }
+
+    private long Stage(JournalFrame frame)
+    {
+        _content.Apply(_lastPosition = _journal.Stage(frame), frame);
+        return _lastPosition;
+    }
+
+    private IEnumerable<long> VoterChanges(long after, long through)
+    {
+        for (var index = after + 1; index <= through; index++)
+        {
+            if (_content[index].Kind == EntryKind.Voters)
+            {
+                yield return index;
+            }
+        }
+    }
+
+    private long AdvanceCommit(long index, VoterSet? voters = null)
+    {
+        var count = index - _commitIndex;
+        if (count <= 0)
+        {
+            return 0;
+        }
+
+        if (voters is null && VoterChanges(_commitIndex, index).LastOrDefault() is not 0 and var change)
+        {
+            voters = VoterSet.Decode(_content[change].Payload.Span);
+            if (change > _content.StoredCommitIndex)
+            {
+                Stage(new JournalFrame.Commit(index));
+            }
+        }
+
+        if (voters is not null)
+        {
+            _voters = voters;
+            _votersChanged.Notify();
+        }
+
+        Interlocked.Exchange(ref _commitIndex, index);
+        _waiters.Complete(index);
+        _committed.Notify();
+        return count;
+    }
+
+    private Task Rebase(JournalFrame.Base frame)
+    {
+        var position = Stage(frame);
+        AdvanceCommit(frame.Value.Index, frame.Value.Voters);
+        return RecycleAfter(position, _content.LastIndex > frame.Value.Index ? _content.PositionOf(frame.Value.Index + 1) : position);
+    }
+
+    private async Task RecycleAfter(long basePosition, long firstNeeded)
+    {
+        // Yield, so that no file is removed under the lock.
+        await _journal.WhenDurable(basePosition).ConfigureAwait(ConfigureAwaitOptions.ForceYielding);
+        _journal.Recycle(firstNeeded - 1);
+    }
+}

@@ -1,0 +1,23 @@
+using Granary.Replication.Raft.Storage;
+
+namespace Granary.Replication.Raft.Transport;
+
+/// <summary>A request from one member to another.</summary>
+/// <param name="From">The sender's member ID.</param>
+/// <param name="Term">The sender's term.</param>
+public abstract record RaftRequest(ulong From, long Term)
+{
+    /// <summary>Checks whether a member responds at all.</summary>
+    public sealed record Ping(ulong From) : RaftRequest(From, 0);
+
+    /// <summary>Asks whether the member would vote for the sender in the next term. It names the last entry that the sender knew to be committed in its term.</summary>
+    public sealed record PreVote(ulong From, long Term, long LastIndex, long LastTerm, (long Index, long Term) Committed) : RaftRequest(From, Term);
+
+    public sealed record Vote(ulong From, long Term, long LastIndex, long LastTerm) : RaftRequest(From, Term);
+
+    /// <summary>The entries after <paramref name="PreviousIndex"/>. Without entries it is a heartbeat.</summary>
+    public sealed record Append(ulong From, long Term, long PreviousIndex, long PreviousTerm, IReadOnlyList<RaftEntry> Entries, long CommitIndex) : RaftRequest(From, Term);
+
+    /// <summary>Notifies a member that the leader's log starts after <paramref name="Base"/>. The member fetches the state itself.</summary>
+    public sealed record Snapshot(ulong From, long Term, LogBase Base) : RaftRequest(From, Term);
+}

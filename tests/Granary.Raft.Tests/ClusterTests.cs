@@ -1,0 +1,204 @@
+using DotNext.Net.Cluster.Consensus.Raft;
+using Granary.Mvcc.Errors;
+using Granary.Raft.Tests.Simulation;
+using Granary.Replication.Raft.Consensus;
+using Granary.Replication.Raft.Library;
+using Granary.Replication.Raft.Storage;
+using Granary.Replication.Raft.Transport;
+
+namespace Granary.Raft.Tests;
+
+/// <summary>Scripted scenarios in which a cluster must remain available.</summary>
+[Collection(nameof(SimulatedCluster))]
+public sealed class ClusterTests
+{
+    private static CancellationToken Stop => TestContext.Current.CancellationToken;
+
+    [Fact]
+    public void The_library_reaches_none_of_its_own_log_through_the_state()
+    {
+        var inherited = typeof(IPersistentState).GetInterfaces().Append(typeof(IPersistentState))
+            .SelectMany(static face => typeof(LibraryState).GetInterfaceMap(face).TargetMethods)
+            .Where(static method => method.DeclaringType != typeof(LibraryState) && !method.DeclaringType!.IsInterface)
+            .Select(static method => method.Name[(method.Name.LastIndexOf('.') + 1)..]);
+
+        // This property cannot be implemented outside the library. It stays null, which the library accepts.
+        Assert.Equal(["get_ConfigurationStorage", "set_ConfigurationStorage"], inherited.Order());
+    }
+
+    [Fact]
+    public async Task A_sole_voter_leads_a_new_term_after_each_start()
+    {
+        await using var cluster = new SimulatedCluster(1);
+        var terms = new List<long>();
+        for (var start = 0; start < 3; start++)
+        {
+            await cluster.Start(1);
+            var (leader, index) = await cluster.Write();
+            terms.Add(leader.Log.TermAt(index)!.Value);
+            await cluster.Crash(1);
+        }
+
+        Assert.Equal([2, 3, 4], terms);
+        Assert.Empty(cluster.Checker.Violations);
+    }
+
+    [Fact]
+    public async Task A_cluster_grows_from_one_member_and_outlives_its_founder()
+    {
+        await using var cluster = new SimulatedCluster(voters: 1, spares: 2);
+        await cluster.StartAll();
+        await Change(cluster, term => term.AddVoter(2, Stop));
+        await Change(cluster, term => term.AddVoter(3, Stop));
+        await Change(cluster, term => term.RemoveVoter(1, Stop));
+        await cluster.Converge();
+        await cluster.Crash(1);
+        Assert.Equal([2UL, 3UL], (await cluster.Converge()).Log.Voters.Ids);
+        Assert.Empty(cluster.Checker.Violations);
+    }
+
+    [Fact]
+    public async Task The_last_voter_stays_and_a_member_that_is_down_is_not_added()
+    {
+        await using var cluster = new SimulatedCluster(voters: 1, spares: 1);
+        await cluster.Start(1);
+        var term = (await cluster.Write()).Leader.Term!;
+        Assert.Equal(EtcdError.NotEnoughStartedMembers, (await Assert.ThrowsAsync<EtcdException>(() => term.RemoveVoter(1, Stop))).Error);
+        Assert.Equal(EtcdError.LearnerNotReady, (await Assert.ThrowsAsync<EtcdException>(() => term.AddVoter(2, Stop))).Error);
+        Assert.Equal([1UL], (await cluster.Converge()).Log.Voters.Ids);
+    }
+
+    [Fact]
+    public async Task A_follower_that_missed_trimmed_entries_continues_from_a_snapshot()
+    {
+        await using var cluster = new SimulatedCluster(3);
+        await cluster.StartAll();
+        await cluster.Converge();
+        await cluster.Crash(3);
+        await cluster.Write();
+        await cluster.Converge();
+        await Task.WhenAll(cluster.Running.Select(static process => process.Checkpoint()));
+        await cluster.Start(3);
+        var (_, index) = await cluster.Write();
+        await cluster.Until("the follower's log has the new entry", () => cluster.ProcessOf(3)!.Log.CommitIndex >= index);
+        Assert.True(cluster.Snapshots > 0);
+        Assert.Empty(cluster.Checker.Violations);
+    }
+
+    [Fact]
+    public async Task A_snapshot_that_a_follower_already_has_is_acknowledged()
+    {
+        await using var cluster = new SimulatedCluster(3);
+        await cluster.Start(1);
+        Assert.True((await cluster.Network.Deliver(1, new RaftRequest.Snapshot(From: 2, Term: 2, cluster.ProcessOf(1)!.Log.Base))).IsAccepted);
+    }
+
+    [Fact]
+    public async Task A_voter_that_has_not_heard_of_a_new_voter_votes_for_it()
+    {
+        await using var cluster = new SimulatedCluster(voters: 3, spares: 1);
+        await cluster.Start(1);
+        await cluster.Until("the vote is granted", async () => (await cluster.Network.Deliver(1, new RaftRequest.Vote(From: 4, Term: 2, LastIndex: 9, LastTerm: 1))).IsAccepted);
+        await cluster.Crash(1);
+        await cluster.Start(1);
+        Assert.Equal((2, 4UL), (cluster.ProcessOf(1)!.Log.Term, cluster.ProcessOf(1)!.Log.VotedFor));
+    }
+
+    [Fact]
+    public async Task A_member_that_never_responds_does_not_prevent_an_election()
+    {
+        await using var cluster = new SimulatedCluster(3);
+        cluster.Isolate(3);
+        await cluster.StartAll();
+        Assert.NotEqual(3UL, (await cluster.Write()).Leader.Id);
+    }
+
+    [Fact]
+    public async Task The_member_with_the_longest_log_is_elected_although_another_has_a_higher_term()
+    {
+        await using var cluster = new SimulatedCluster(3);
+        await Prepare(cluster, 1, log => log.Accept(2, [new RaftEntry(1, EntryKind.Data, default)]));
+        await Prepare(cluster, 2, log => log.SaveVote(5, candidate: 2));
+        await Task.WhenAll(cluster.Start(1), cluster.Start(2));
+        Assert.Equal(1, (await cluster.Write()).Leader.Log.TermAt(2));
+    }
+
+    [Fact]
+    public async Task A_member_learns_from_a_removed_leader_that_the_removal_is_committed()
+    {
+        await using var cluster = new SimulatedCluster(2);
+        var removal = new RaftEntry(1, EntryKind.Voters, new VoterSet([1]).Encode());
+        await Prepare(cluster, 1, log => log.Accept(2, [removal]));
+        await Prepare(cluster, 2, async log =>
+        {
+            await log.Accept(2, [removal, new RaftEntry(1, EntryKind.Data, default)]);
+            await log.Commit(2, Stop);
+            await log.Trim(cluster[2].CheckpointIndex = 2);
+        });
+        await cluster.StartAll();
+        Assert.Equal([1UL], (await cluster.Write()).Leader.Log.Voters.Ids);
+    }
+
+    [Fact]
+    public async Task A_new_voter_with_the_longest_log_learns_from_a_candidate_that_it_is_a_voter()
+    {
+        await using var cluster = new SimulatedCluster(voters: 1, spares: 1);
+        var addition = new RaftEntry(1, EntryKind.Voters, new VoterSet([1, 2]).Encode());
+        using (var log = new RaftLog(cluster[1].Disk.Open))
+        {
+            await log.Bootstrap(new VoterSet([1]));
+            await log.Accept(2, [addition]);
+            await log.Commit(2, Stop);
+        }
+
+        using (var log = new RaftLog(cluster[2].Disk.Open))
+        {
+            await log.Bootstrap(new VoterSet([1]));
+            await log.Accept(2, [addition, new RaftEntry(1, EntryKind.Data, default)]);
+        }
+
+        cluster[1].CheckpointIndex = cluster[2].CheckpointIndex = 1;
+        await cluster.StartAll();
+        Assert.Equal(1, (await cluster.Write()).Leader.Log.TermAt(3));
+    }
+
+    [Fact]
+    public async Task A_removal_is_still_in_force_after_a_restart_without_the_removed_member()
+    {
+        await using var cluster = new SimulatedCluster(2);
+        await cluster.StartAll();
+        MemberProcess? remaining = null;
+        await Change(cluster, _ => (remaining = cluster.Leader)?.Term?.RemoveVoter(3 - remaining.Id, Stop) ?? throw new EtcdException(EtcdError.LeaderChanged));
+        await Task.WhenAll(cluster.Crash(1), cluster.Crash(2));
+        await cluster.Start(remaining!.Id);
+        Assert.Equal([remaining.Id], (await cluster.Write()).Leader.Log.Voters.Ids);
+    }
+
+    [Fact]
+    public async Task An_entry_that_is_too_large_for_the_journal_is_rejected_and_writes_continue()
+    {
+        await using var cluster = new SimulatedCluster(1);
+        await cluster.StartAll();
+        var term = (await cluster.Write()).Leader.Term!;
+        Assert.Equal(EtcdError.RequestTooLarge, (await Assert.ThrowsAsync<EtcdException>(() => term.Propose(new byte[1 << 16], Stop))).Error);
+        Assert.Equal(await term.Propose("a"u8.ToArray(), Stop) + 1, await term.Propose("b"u8.ToArray(), Stop));
+    }
+
+    // Changes the log of a founder that is down.
+    private static async Task Prepare(SimulatedCluster cluster, ulong id, Func<RaftLog, Task> change)
+    {
+        await cluster.Start(id);
+        await cluster.Crash(id);
+        using var log = new RaftLog(cluster[id].Disk.Open);
+        await change(log);
+    }
+
+    private static Task Change(SimulatedCluster cluster, Func<RaftTerm, Task> change) => cluster.Until(
+        "the voter change succeeds",
+        async () => cluster.Leader?.Term is { } term && await Record.ExceptionAsync(() => change(term)) switch
+        {
+            null => true,
+            EtcdException => false,
+            var unexpected => throw unexpected,
+        });
+}

@@ -1,0 +1,122 @@
+using Granary.Log.Segments;
+using Granary.Replication.Raft.Storage;
+using Microsoft.Extensions.Logging.Abstractions;
+
+namespace Granary.Raft.Tests;
+
+/// <summary>The Raft log on real segment files.</summary>
+public sealed class RaftLogTests : IDisposable
+{
+    private readonly string _directory = Directory.CreateTempSubdirectory("granary-raft-").FullName;
+
+    private static CancellationToken Stop => TestContext.Current.CancellationToken;
+
+    private string[] Segments => [.. Directory.GetFiles(_directory, "*.segment").Order()];
+
+    [Fact]
+    public async Task The_log_equals_a_model_after_random_appends_conflicts_trims_snapshots_and_restarts()
+    {
+        var seed = Random.Shared.Next();
+        TestContext.Current.TestOutputHelper!.WriteLine($"seed {seed}");
+        var random = new Random(seed);
+        var (term, vote, first, entries) = (1L, 0UL, 2L, new List<RaftEntry>());
+        var log = Open();
+        try
+        {
+            await log.Bootstrap(new VoterSet([1, 2, 3]));
+            for (var step = 0; step < Tier.Count(quick: 400, full: 4000); step++)
+            {
+                var uncommitted = random.NextInt64(log.CommitIndex, log.LastIndex + 1) + 1;
+                switch (random.Next(10))
+                {
+                    case 0:
+                        await log.SaveVote(++term, vote = (ulong)random.Next(4));
+                        entries.RemoveRange((int)(uncommitted - first), (int)(log.LastIndex + 1 - uncommitted));
+                        entries.Add(NewEntry());
+                        await log.Accept(uncommitted, [entries[^1]]);
+                        break;
+                    case 1 or 2:
+                        await log.Commit(uncommitted - 1, Stop);
+                        await log.Trim(uncommitted - 1);
+                        entries.RemoveRange(0, (int)(uncommitted - first));
+                        first = uncommitted;
+                        break;
+                    case 3:
+                        await log.SaveVote(++term, vote = 0);
+                        first = uncommitted + random.Next(3) + 1;
+                        entries.Clear();
+                        await log.Install(new LogBase(first - 1, term, log.Voters));
+                        break;
+                    case 4:
+                        log.Dispose();
+                        log = Open();
+                        break;
+                    default:
+                        entries.Add(NewEntry());
+                        await log.Accept(log.LastIndex + 1, [entries[^1]]);
+                        break;
+                }
+
+                Assert.Equal((term, vote, first - 1, "1, 2, 3"), (log.Term, log.VotedFor, log.Base.Index, $"{log.Voters}"));
+                Assert.Equal(entries.Select(Text), log.Read(first, long.MaxValue, long.MaxValue).Entries.Select(Text));
+            }
+
+            await log.Install(new LogBase(log.LastIndex + 1, term, log.Voters));
+            Assert.InRange(Segments.Length, 1, 2);
+        }
+        finally
+        {
+            log.Dispose();
+        }
+
+        RaftEntry NewEntry() => new(term, EntryKind.Data, random.GetItems<byte>([1, 2, 3], random.Next(3000)));
+
+        static string Text(RaftEntry entry) => $"{entry.Term} {Convert.ToBase64String(entry.Payload.Span)}";
+    }
+
+    [Fact]
+    public async Task After_a_restart_every_voter_change_but_the_last_is_in_force()
+    {
+        using (var log = Open())
+        {
+            await log.Bootstrap(new VoterSet([1]));
+            await log.Accept(2, [Voters(1, 2), Voters(1, 2, 3), Voters(1, 2, 3, 4)]);
+        }
+
+        using var restarted = Open();
+        Assert.Equal(("1, 2, 3", 3, 4), ($"{restarted.Voters}", restarted.CommitIndex, restarted.PendingVoterChange));
+        Assert.Throws<InvalidOperationException>(() => restarted.TryPropose(Voters(1, 2)));
+
+        static RaftEntry Voters(params ulong[] ids) => new(1, EntryKind.Voters, new VoterSet(ids).Encode());
+    }
+
+    [Fact]
+    public async Task A_snapshot_before_the_commit_index_changes_nothing()
+    {
+        using var log = Open();
+        await log.Bootstrap(new VoterSet([1]));
+        await log.Accept(2, [.. Enumerable.Repeat(new RaftEntry(1, EntryKind.Data, default), 29)]);
+        await log.Commit(20, Stop);
+        await log.Trim(20);
+        await log.Install(new LogBase(10, 1, log.Voters));
+        Assert.Equal((20, 30), (log.Base.Index, log.LastIndex));
+    }
+
+    [Fact]
+    public async Task A_missing_oldest_segment_is_reported()
+    {
+        using (var log = Open())
+        {
+            await log.Bootstrap(new VoterSet([1]));
+            await log.Accept(2, [.. Enumerable.Repeat(new RaftEntry(1, EntryKind.Data, new byte[3000]), 30)]);
+        }
+
+        File.Delete(Segments[0]);
+        Assert.Contains("a log segment is missing", Assert.Throws<InvalidDataException>(Open).Message, StringComparison.Ordinal);
+    }
+
+    public void Dispose() => Directory.Delete(_directory, recursive: true);
+
+    private RaftLog Open() => new(replay => SegmentLog.Open(
+        new SegmentLogOptions { Directory = _directory, SegmentBytes = 32 << 10, MaxRecordBytes = 4 << 10 }, after: null, replay, NullLogger.Instance));
+}

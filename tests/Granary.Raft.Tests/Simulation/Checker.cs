@@ -1,0 +1,125 @@
+using Granary.Replication.Raft.Storage;
+
+namespace Granary.Raft.Tests.Simulation;
+
+/// <summary>Observes a simulated cluster, and collects violations of Raft's safety properties. Each violation starts with the name of its property.</summary>
+internal sealed class Checker(VoterSet founders)
+{
+    public const string ElectionSafety = "election safety";
+    public const string LogMatching = "log matching";
+    public const string StateMachineSafety = "state machine safety";
+    public const string Durability = "durability";
+    public const string StaleRead = "stale read";
+
+    private readonly Lock _gate = new();
+    private readonly List<string> _violations = [];
+    private readonly Dictionary<long, ulong> _leaders = [];
+    private readonly Dictionary<(ulong Member, long Term), ulong> _votes = [];
+    private readonly Dictionary<(long Index, long Term), (long? PreviousTerm, string Payload)> _written = [];
+    private readonly Dictionary<long, RaftEntry> _committed = [];
+
+    // By index, a term in which the entry was known to be committed. Only the leaders of earlier terms may lack it.
+    private readonly Dictionary<long, long> _committedIn = [];
+    private readonly Dictionary<ulong, LogContent> _disks = [];
+    private readonly List<(long Index, long Term, VoterSet Voters)> _voterSets = [(1, 1, founders)];
+
+    public IReadOnlyList<string> Violations => Locked(_violations.ToList);
+
+    /// <summary>The highest index whose proposal has succeeded.</summary>
+    public long LastAcknowledged { get => Interlocked.Read(ref field); private set => Interlocked.Exchange(ref field, value); }
+
+    public int Terms => Locked(() => _leaders.Count);
+
+    public int VoterChanges => Locked(() => _committed.Values.Count(static entry => entry.Kind == EntryKind.Voters));
+
+    public void Report(string property, string detail) => Locked(() => Require(false, property, detail));
+
+    public void ActsAsLeader(ulong member, long term) => Locked(() =>
+        Require(_leaders.TryAdd(term, member) || _leaders[term] == member, ElectionSafety, $"members {_leaders[term]} and {member} both lead term {term}"));
+
+    public void GrantedVote(ulong member, long term, ulong candidate) => Locked(() =>
+        Require(_votes.TryAdd((member, term), candidate) || _votes[(member, term)] == candidate, ElectionSafety, $"member {member} voted twice in term {term}"));
+
+    /// <summary>Applies the frames of one flush to the model of a member's disk.</summary>
+    public void Flushed(ulong member, IEnumerable<JournalFrame> frames) => Locked(() =>
+    {
+        var disk = _disks.TryGetValue(member, out var known) ? known : _disks[member] = new LogContent();
+        var lastCommitted = _committed.Where(entry => _committedIn[entry.Key] <= disk.Vote.Term && Holds(disk, entry.Key, entry.Value.Term)).Select(static entry => entry.Key).DefaultIfEmpty().Max();
+        foreach (var frame in frames)
+        {
+            var term = disk.Vote.Term;
+            disk.Apply(0, frame);
+            Require(disk.Vote.Term >= term, ElectionSafety, $"member {member} went back from term {term} to {disk.Vote.Term}");
+            if (frame is JournalFrame.Entry(var index, var entry))
+            {
+                Written(member, index, entry, disk.TermAt(index - 1));
+            }
+        }
+
+        return lastCommitted == 0 || Require(Holds(disk, lastCommitted, _committed[lastCommitted].Term), Durability, $"member {member} removed the committed entry {lastCommitted}");
+    });
+
+    /// <summary>Records an entry that a member, whose current term is given, knows to be committed.</summary>
+    public void Applied(ulong member, long term, long index, RaftEntry entry) => Locked(() =>
+    {
+        _committedIn[index] = Math.Min(term, _committedIn.GetValueOrDefault(index, term));
+        return Require(
+            _committed.TryAdd(index, entry) || (_committed[index].Term == entry.Term && _committed[index].Payload.Span.SequenceEqual(entry.Payload.Span)),
+            StateMachineSafety,
+            $"member {member} has another committed entry at index {index}");
+    });
+
+    public void Acknowledged(ulong leader, long index, RaftEntry entry) => Locked(() =>
+    {
+        Applied(leader, entry.Term, index, entry);
+        LastAcknowledged = Math.Max(LastAcknowledged, index);
+
+        // The voter changes that precede the entry in the leader's log. Its member list may lag the last of them by one.
+        var quorums = _voterSets
+            .Where(set => set.Index < index && (set.Index == 1 || (_committed.GetValueOrDefault(set.Index)?.Term ?? _disks[leader].TermAt(set.Index)) == set.Term))
+            .OrderBy(static set => set.Index)
+            .TakeLast(2);
+        var holders = _disks.Where(disk => Holds(disk.Value, index, entry.Term)).Select(static disk => disk.Key).ToList();
+        return Require(
+            quorums.Any(set => 2 * set.Voters.Ids.Intersect(holders).Count > set.Voters.Ids.Count),
+            Durability,
+            $"entry {index} was acknowledged while only the members [{string.Join(", ", holders)}] had it on disk");
+    });
+
+    /// <param name="member">The member that served a linearizable read.</param>
+    /// <param name="required">The last index that was acknowledged before the read started.</param>
+    /// <param name="seen">The index that the read saw.</param>
+    public void Read(ulong member, long required, long seen) => Locked(() => Require(seen >= required, StaleRead, $"member {member} read at index {seen} after {required} was acknowledged"));
+
+    private static bool Holds(LogContent disk, long index, long term) => index <= disk.Base.Index || disk.TermAt(index) == term;
+
+    private void Written(ulong member, long index, RaftEntry entry, long? previousTerm)
+    {
+        var content = (previousTerm, Convert.ToHexString(entry.Payload.Span));
+        if (_written.TryAdd((index, entry.Term), content) && entry.Kind == EntryKind.Voters)
+        {
+            _voterSets.Add((index, entry.Term, VoterSet.Decode(entry.Payload.Span)));
+        }
+
+        Require(_written[(index, entry.Term)] == content, LogMatching, $"member {member} has another entry {index} of term {entry.Term}, or another one before it");
+        Require(previousTerm <= entry.Term, LogMatching, $"member {member} has entry {index} of term {entry.Term} after one of term {previousTerm}");
+    }
+
+    private bool Require(bool holds, string property, string detail)
+    {
+        if (!holds)
+        {
+            _violations.Add($"{property}: {detail}");
+        }
+
+        return holds;
+    }
+
+    private T Locked<T>(Func<T> work)
+    {
+        lock (_gate)
+        {
+            return work();
+        }
+    }
+}
