@@ -16,6 +16,9 @@ internal static class ProductVersion
     /// <summary>A Status call with this metadata key receives Granary's version under the same key in its trailers.</summary>
     public const string MetadataKey = "granary-version";
 
+    /// <summary>The trailer with the cluster version, in the response to such a call.</summary>
+    public const string ClusterMetadataKey = "granary-cluster-version";
+
     public static string Granary { get; } =
         typeof(ProductVersion).Assembly.GetCustomAttribute<AssemblyInformationalVersionAttribute>()!.InformationalVersion.Split('+')[0];
 }

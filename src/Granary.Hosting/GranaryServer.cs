@@ -13,6 +13,7 @@ using Granary.Hosting.Logging;
 using Granary.Hosting.Membership;
 using Granary.Hosting.Tls;
 using Granary.Replication.Engines;
+using Granary.Replication.Raft;
 using Granary.Replication.Roles;
 using Microsoft.AspNetCore.Connections;
 using Orleans.Configuration;
@@ -32,31 +33,112 @@ internal sealed partial class GranaryServer : IAsyncDisposable
     private readonly Diagnostics _diagnostics;
     private readonly ServerStorage _storage;
     private readonly WebApplication _app;
+    private readonly ServerRestart _restart;
     private bool _hasStarted;
     private bool _isDisposed;
 
-    private GranaryServer(Diagnostics diagnostics, ServerStorage storage, WebApplication app)
+    private GranaryServer(Diagnostics diagnostics, ServerStorage storage, WebApplication app, ServerRestart restart)
     {
         _diagnostics = diagnostics;
         _storage = storage;
         _app = app;
-        Failed = WhenFailed(app.Services.GetRequiredService<SiloFailure>(), ServiceFailure.When(app.Services, diagnostics.Loggers));
+        _restart = restart;
+        var siloFailed = app.Services.GetRequiredService<SiloFailure>().Failed;
+        if (storage.Cluster is RaftEngine raft)
+        {
+            // Exiting would take a voter away until a supervisor restarts it.
+            restart.RequestWhen(raft.ReopenNeeded);
+            restart.RequestWhen(siloFailed);
+        }
+
+        Failed = WhenFailed(storage.Cluster is RaftEngine { Failed: var engineFailed } ? engineFailed : siloFailed, ServiceFailure.When(app.Services, diagnostics.Loggers));
     }
 
     public IServiceProvider Services => _app.Services;
 
     /// <summary>
-    /// Completes with the reason when the server can no longer write, its silo has been declared dead, or a service of the application has failed.
+    /// Completes with the reason when the server can no longer write, its silo has been declared dead, a service of the application has failed,
+    /// or it must be restarted.
     /// </summary>
     public Task<string> Failed { get; }
 
     // How long a server that can no longer write reports that to health checks before it exits.
     private static readonly TimeSpan FailureNotice = TimeSpan.FromSeconds(2);
 
-    /// <summary>Runs until the process is asked to stop, then finishes the calls in flight.</summary>
+    /// <summary>Runs until the process is asked to stop, then finishes the calls in flight. A server that asks for a restart is replaced within the process.</summary>
     /// <exception cref="SettingsException">The server cannot start.</exception>
     /// <exception cref="ServerFailedException">The server can no longer write, its silo was declared dead, or a service has failed.</exception>
     public static async Task Run(ServerOptions options, CancellationToken cancellationToken, Action<ISiloBuilder>? configureSilo = null)
+    {
+        if (options.Raft.IsWitness)
+        {
+            await Witness.Run(options, cancellationToken);
+            return;
+        }
+
+        while (await ServeUntilRestart(options, configureSilo, cancellationToken) && !cancellationToken.IsCancellationRequested)
+        {
+            options = ServerRestart.OptionsAfter(options);
+        }
+    }
+
+    /// <summary>Starts a server; it serves when this returns, and until it is disposed.</summary>
+    /// <param name="options">The server's settings.</param>
+    /// <param name="cancellationToken">A token that cancels the start.</param>
+    /// <param name="configureSilo">Adds the embedding application's configuration to the silo.</param>
+    /// <param name="isProgram">Whether the process exists only for this server, and notifies systemd of its state.</param>
+    /// <exception cref="SettingsException">The server cannot start.</exception>
+    /// <exception cref="ServerFailedException">A service of the program has failed by then.</exception>
+    public static async Task<GranaryServer> Start(ServerOptions options, CancellationToken cancellationToken, Action<ISiloBuilder>? configureSilo = null, bool isProgram = false)
+    {
+        for (; ; options = ServerRestart.OptionsAfter(options))
+        {
+            if (await TryStart(EngineChoice.ByDirectory(options), configureSilo, isProgram, cancellationToken) is { } server)
+            {
+                return server;
+            }
+        }
+    }
+
+    /// <summary>Stops accepting, finishes what is in flight for as long as the shutdown may take, then closes the storage.</summary>
+    public async ValueTask DisposeAsync()
+    {
+        if (_isDisposed)
+        {
+            return;
+        }
+
+        _isDisposed = true;
+        using var deadline = new CancellationTokenSource(ShutdownTimeout);
+        try
+        {
+            await Services.GetRequiredService<LongRunningCalls>().EndAll();
+            await _app.StopAsync(deadline.Token);
+        }
+        catch (Exception) when (!_hasStarted || Failed.IsCompleted)
+        {
+            // Orleans cannot stop a silo cleanly that never ran or has lost its membership table. That must not hide the failure that caused the stop.
+        }
+        finally
+        {
+            // Runs even if a service of the application has thrown.
+            await _app.DisposeAsync();
+
+            // Gauges read the store, so they are removed before it is closed.
+            _diagnostics.Meters.Dispose();
+            var failed = _storage.Log.Failure is not null;
+            _storage.Dispose();
+            if (_hasStarted && !failed && !_restart.IsRequested)
+            {
+                Log.Stopped(_diagnostics.Loggers.CreateLogger("Granary"));
+            }
+
+            _diagnostics.Dispose();
+        }
+    }
+
+    // Returns whether the server has asked for a restart.
+    private static async Task<bool> ServeUntilRestart(ServerOptions options, Action<ISiloBuilder>? configureSilo, CancellationToken cancellationToken)
     {
         using var watchdog = new CancellationTokenSource();
         await using var server = await Start(options, cancellationToken, configureSilo, isProgram: true);
@@ -67,12 +149,19 @@ internal sealed partial class GranaryServer : IAsyncDisposable
             throw Failure($"exiting: {service}");
         }
 
+        if (server._restart.IsRequested && server._storage is { Log.Failure: null, Cluster: not RaftEngine { Failed.IsCompleted: true } })
+        {
+            return !stopping.IsCancellationRequested;
+        }
+
         if (server.Failed.IsCompleted)
         {
             var failure = Failure($"exiting, because writes are no longer possible: {await server.Failed}");
             await Task.Delay(FailureNotice, stopping.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             throw failure;
         }
+
+        return false;
 
         // A stop after a failure has the same time limit as one after a signal.
         ServerFailedException Failure(string cause)
@@ -87,34 +176,26 @@ internal sealed partial class GranaryServer : IAsyncDisposable
         }
     }
 
-    /// <summary>Starts a server; it serves when this returns, and until it is disposed.</summary>
-    /// <param name="options">The server's settings.</param>
-    /// <param name="cancellationToken">A token that cancels the start.</param>
-    /// <param name="configureSilo">Adds the embedding application's configuration to the silo.</param>
-    /// <param name="isProgram">Whether the process exists only for this server, and notifies systemd of its state.</param>
-    /// <exception cref="SettingsException">The server cannot start.</exception>
-    /// <exception cref="ServerFailedException">A service of the program has failed by then.</exception>
-    public static async Task<GranaryServer> Start(ServerOptions options, CancellationToken cancellationToken, Action<ISiloBuilder>? configureSilo = null, bool isProgram = false)
+    // Returns null if the server has asked for a restart before it was ready.
+    private static async Task<GranaryServer?> TryStart(ServerOptions options, Action<ISiloBuilder>? configureSilo, bool isProgram, CancellationToken cancellationToken)
     {
-        if (options.IsCluster)
-        {
-            PeerEndpoint.Of(options).MustBeFree();
-        }
-
         var diagnostics = new Diagnostics(options);
         var loggers = diagnostics.Loggers;
+        var restart = new ServerRestart(loggers.CreateLogger("Granary"));
         foreach (var advisory in options.Advisories)
         {
             Log.Advisory(loggers.CreateLogger("Granary"), advisory);
         }
 
-        var opening = Task.Run(() => OpenStorage(options, diagnostics, cancellationToken), cancellationToken);
         WebApplicationBuilder builder;
         ServerStorage storage;
         try
         {
+            var peer = options.IsCluster ? await PeerEndpoint.Reserve(options, loggers.CreateLogger("Granary"), cancellationToken) : null;
+
             // The two take about as long and use different parts of the machine.
-            builder = WebComposition.Prepare(options, diagnostics.Meters, isProgram);
+            var opening = Task.Run(() => OpenStorage(options, diagnostics, cancellationToken), cancellationToken);
+            builder = WebComposition.Prepare(options, peer, restart, diagnostics.Meters, isProgram);
             storage = await opening;
         }
         catch
@@ -142,7 +223,7 @@ internal sealed partial class GranaryServer : IAsyncDisposable
 
             if (storage.Cluster is { } engine)
             {
-                var tls = options.ListenPeerUrls[0].IsSecure ? new PeerTls(options, engine, loggers.CreateLogger<PeerTls>()) : null;
+                var tls = storage.PeerTls;
                 await (tls?.RegisterCertificate(options.Name, cancellationToken) ?? Task.CompletedTask);
                 builder.Services.AddOptions<SiloConnectionOptions>().Configure<PeerTraffic>((connections, traffic) =>
                 {
@@ -169,15 +250,32 @@ internal sealed partial class GranaryServer : IAsyncDisposable
             throw;
         }
 
-        var server = new GranaryServer(diagnostics, storage, app);
+        var server = new GranaryServer(diagnostics, storage, app, restart);
         try
         {
-            await server._app.StartAsync(cancellationToken);
+            using var starting = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
+            var started = server._app.StartAsync(starting.Token);
+            if (storage.Cluster is RaftEngine raft && await Task.WhenAny(started, restart.Requested, raft.Failed) != started)
+            {
+                await starting.CancelAsync();
+            }
+
+            await started;
         }
         catch (Exception exception)
         {
             var service = ServiceFailure.In(server.Services);
             await server.DisposeAsync();
+            if (storage.Cluster is RaftEngine { Failed.IsCompleted: true } raft)
+            {
+                throw new SettingsException(await raft.Failed);
+            }
+
+            if (service is null && restart.IsRequested && !cancellationToken.IsCancellationRequested)
+            {
+                return null;
+            }
+
             if (service is not null)
             {
                 throw new ServerFailedException($"cannot start: {service}");
@@ -205,43 +303,6 @@ internal sealed partial class GranaryServer : IAsyncDisposable
         return server;
     }
 
-    /// <summary>Stops accepting, finishes what is in flight for as long as the shutdown may take, then closes the storage.</summary>
-    public async ValueTask DisposeAsync()
-    {
-        if (_isDisposed)
-        {
-            return;
-        }
-
-        _isDisposed = true;
-        using var deadline = new CancellationTokenSource(ShutdownTimeout);
-        try
-        {
-            await Services.GetRequiredService<LongRunningCalls>().EndAll();
-            await _app.StopAsync(deadline.Token);
-        }
-        catch (Exception) when (!_hasStarted || Failed.IsCompleted)
-        {
-            // Orleans cannot stop a silo cleanly that never ran or has lost its database. That must not hide the failure that caused the stop.
-        }
-        finally
-        {
-            // Runs even if a service of the application has thrown.
-            await _app.DisposeAsync();
-
-            // Gauges read the store, so they are removed before it is closed.
-            _diagnostics.Meters.Dispose();
-            var failed = _storage.Log.Failure is not null;
-            _storage.Dispose();
-            if (_hasStarted && !failed)
-            {
-                Log.Stopped(_diagnostics.Loggers.CreateLogger("Granary"));
-            }
-
-            _diagnostics.Dispose();
-        }
-    }
-
     private static void LogUrls(ILogger logger, ServerOptions options, BoundUrls urls)
     {
         foreach (var (url, purpose) in urls.All)
@@ -259,10 +320,10 @@ internal sealed partial class GranaryServer : IAsyncDisposable
         }
     }
 
-    private async Task<string> WhenFailed(SiloFailure silo, Task<string> service)
+    private async Task<string> WhenFailed(Task<string> member, Task<string> service)
     {
-        await Task.WhenAny(_storage.Log.Failed, silo.Failed, service);
-        return _storage.Log.Failure ?? await await Task.WhenAny(silo.Failed, service);
+        await Task.WhenAny(_storage.Log.Failed, member, service, _restart.Requested);
+        return _storage.Log.Failure ?? await await Task.WhenAny(member, service, _restart.Requested);
     }
 
     private static string? StartFailure(Exception exception, ServerOptions options) => exception switch

@@ -1,3 +1,4 @@
+using System.Diagnostics.CodeAnalysis;
 using System.Net;
 using Granary.Client;
 using Granary.Grains.Hosting;
@@ -5,6 +6,7 @@ using Granary.Grains.KeyRanges;
 using Granary.Hosting.Configuration;
 using Granary.Hosting.Membership;
 using Granary.WebConsole.GrainDashboard;
+using Microsoft.AspNetCore.Connections;
 using Orleans.Configuration;
 using Orleans.Runtime;
 using Orleans.Serialization;
@@ -14,7 +16,7 @@ namespace Granary.Hosting;
 /// <summary>Composes the silo that is in the same process.</summary>
 internal static class SiloComposition
 {
-    public static void UseGranary(this ISiloBuilder silo, ServerOptions options)
+    public static void UseGranary(this ISiloBuilder silo, ServerOptions options, PeerEndpoint? peer)
     {
         silo.AddGranaryGrains(new KeyRangeOptions
         {
@@ -25,9 +27,9 @@ internal static class SiloComposition
         });
         silo.Services.AddSingleton<SiloFailure>();
         silo.Services.AddSingleton<IFatalErrorHandler>(static services => services.GetRequiredService<SiloFailure>());
-        if (options.IsCluster)
+        if (peer is not null)
         {
-            JoinOthers(silo, options);
+            JoinOthers(silo, options, peer);
         }
         else
         {
@@ -68,14 +70,13 @@ internal static class SiloComposition
             endpoint.SiloPort = 1;
             endpoint.GatewayPort = 0;
         });
-        NoSiloPort.Use(silo.Services);
+        ReplaceListeners<NoSiloPort>(silo.Services);
     }
 
     // The leader and the location of its grains are known without Orleans, so nothing depends on how soon a silo is declared dead. Late is better than early,
     // because a silo that was only slow has to exit.
-    private static void JoinOthers(ISiloBuilder silo, ServerOptions options)
+    private static void JoinOthers(ISiloBuilder silo, ServerOptions options, PeerEndpoint peer)
     {
-        var peer = PeerEndpoint.Of(options);
         silo.Configure<SiloOptions>(one => one.SiloName = options.Name);
         silo.Configure<EndpointOptions>(endpoint =>
         {
@@ -101,5 +102,34 @@ internal static class SiloComposition
             membership.IAmAliveTablePublishTimeout = TimeSpan.FromSeconds(0.5);
             membership.NumMissedTableIAmAliveLimit = 3;
         });
+        if (options.Engine == Engine.Raft)
+        {
+            ReplaceListeners<SharedSiloPort>(silo.Services);
+            silo.Configure<ClusterMembershipOptions>(static membership =>
+            {
+                // A member whose silo is declared dead restarts, which takes its vote away for a moment.
+                membership.NumMissedProbesLimit = 8;
+
+                // This table has no heartbeats, and reports every silo as alive at the time of the read.
+                membership.IAmAliveTablePublishTimeout = TimeSpan.FromSeconds(30);
+            });
+        }
+    }
+
+    // The service keys of Orleans' listeners are internal to it.
+    private static void ReplaceListeners<[DynamicallyAccessedMembers(DynamicallyAccessedMemberTypes.PublicConstructors)] T>(IServiceCollection services)
+        where T : class, IConnectionListenerFactory
+    {
+        var listeners = services.Where(static service => service.IsKeyedService && service.ServiceType == typeof(IConnectionListenerFactory)).ToList();
+        if (listeners.Count == 0)
+        {
+            throw new InvalidOperationException("Cannot find Orleans' connection listeners to replace them; the silo would open a port.");
+        }
+
+        foreach (var listener in listeners)
+        {
+            services.Remove(listener);
+            services.AddKeyedSingleton<IConnectionListenerFactory, T>(listener.ServiceKey);
+        }
     }
 }

@@ -1,5 +1,6 @@
 using System.Diagnostics.Metrics;
 using Granary.Api;
+using Granary.Api.Services;
 using Granary.Gateway;
 using Granary.Grains.Replication;
 using Granary.Hosting.Configuration;
@@ -16,6 +17,7 @@ using Granary.Storage.Replicas;
 using Granary.WebConsole;
 using Microsoft.AspNetCore.Server.Kestrel.Transport.Sockets;
 using Microsoft.Extensions.Diagnostics.HealthChecks;
+using Microsoft.Extensions.Hosting.Systemd;
 using Orleans.Runtime;
 
 namespace Granary.Hosting;
@@ -24,7 +26,7 @@ namespace Granary.Hosting;
 internal static class WebComposition
 {
     /// <summary>All that needs no storage yet.</summary>
-    public static WebApplicationBuilder Prepare(ServerOptions options, IMeterFactory meters, bool isProgram)
+    public static WebApplicationBuilder Prepare(ServerOptions options, PeerEndpoint? peer, ServerRestart restart, IMeterFactory meters, bool isProgram)
     {
         var builder = WebApplication.CreateEmptyBuilder(new WebApplicationOptions { ApplicationName = "granary" });
 
@@ -33,6 +35,7 @@ internal static class WebComposition
         {
             // Notifies systemd of readiness and shutdown. The configured log format is kept.
             builder.Services.AddSystemd();
+            builder.Services.AddSingleton<ISystemdNotifier, RestartingNotifier>();
         }
 
         LogOutput.Configure(builder.Logging, options.LogLevel, options.LogFormat);
@@ -44,7 +47,7 @@ internal static class WebComposition
 
         // Before the silo, so that measurements from its grains' activation are recorded.
         builder.Services.AddGranaryMetrics(meters);
-        builder.UseOrleans(silo => silo.UseGranary(options));
+        builder.UseOrleans(silo => silo.UseGranary(options, peer));
         if (options.IsCluster)
         {
             // Starts after the silo, and before the client ports open.
@@ -57,6 +60,13 @@ internal static class WebComposition
             builder.Services.AddSingleton(new CorruptionCheckOptions(options.CorruptCheckTime));
         }
 
+        if (options.Engine == Engine.Raft)
+        {
+            builder.Services.AddSingleton(peer!).AddHostedService<AdvertisedNameWatch>();
+        }
+
+        builder.Services.AddSingleton<IClusterGrowth>(new ClusterGrowth(options, restart, isProgram));
+        builder.Services.AddSingleton(restart);
         builder.Services.AddSingleton(options);
         builder.Services.AddSingleton<BoundUrls>();
         builder.Services.AddSingleton<TrafficCounter>();

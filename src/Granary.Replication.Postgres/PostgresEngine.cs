@@ -11,6 +11,7 @@ namespace Granary.Replication.Postgres;
 public sealed class PostgresEngine : IClusterEngine, IReplicaSource
 {
     private readonly PostgresDatabase _database;
+    private readonly PostgresMemberRegistry _registry;
     private readonly PostgresOptions _options;
     private readonly ClusterTimes _times;
     private readonly ILoggerFactory _loggers;
@@ -24,12 +25,14 @@ public sealed class PostgresEngine : IClusterEngine, IReplicaSource
         (_options, _times, _loggers) = (options, times, loggers);
         _logger = loggers.CreateLogger<PostgresEngine>();
         _database = PostgresStart.Open(options, _logger, cancellationToken);
-        Members = new PostgresMemberRegistry(_database);
+        _registry = new PostgresMemberRegistry(_database);
     }
 
     public string Place => _database.Place;
 
-    public IMemberRegistry Members { get; }
+    public IMemberRegistry Members => _registry;
+
+    public ICertificateRegistry Certificates => _registry;
 
     public IReplicaSource ReplicaSource => this;
 

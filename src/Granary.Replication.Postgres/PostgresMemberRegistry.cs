@@ -3,9 +3,17 @@ using Granary.Replication.Engines;
 namespace Granary.Replication.Postgres;
 
 /// <summary>Runs the statements of <see cref="PostgresMembers"/>, each in a session of its own.</summary>
-internal sealed class PostgresMemberRegistry(PostgresDatabase database) : IMemberRegistry
+internal sealed class PostgresMemberRegistry(PostgresDatabase database) : IMemberRegistry, ICertificateRegistry
 {
-    public Task<IReadOnlyList<RegisteredMember>> List() => database.Attempt(session => PostgresMembers.Read(session, database));
+    private volatile int _version = ClusterVersion.First;
+
+    public int Version => _version;
+
+    public Task<IReadOnlyList<RegisteredMember>> List() => database.Attempt(session =>
+    {
+        _version = PostgresSchema.ReadClusterVersion(session, database);
+        return PostgresMembers.Read(session, database);
+    });
 
     public Task<RegisteredMember> Join(RegisteredMember member) => database.Attempt(session => PostgresMembers.Join(session, database, member));
 

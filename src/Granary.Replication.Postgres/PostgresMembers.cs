@@ -9,28 +9,27 @@ namespace Granary.Replication.Postgres;
 /// <summary>The statements on the table of members. <see cref="IMemberRegistry"/> describes what each does.</summary>
 internal static class PostgresMembers
 {
-    private const string Columns = "id, name, peer_urls, client_urls, silo, process, is_learner";
+    private const string Columns = "id, name, peer_urls, client_urls, silo, process, is_learner, release, max_version";
 
     public static IReadOnlyList<RegisteredMember> Read(PostgresSession session, PostgresDatabase database) =>
         session.Sql($"SELECT {Columns} FROM {database.Members} ORDER BY id").Rows(Member);
 
-    public static RegisteredMember Join(PostgresSession session, PostgresDatabase database, RegisteredMember member)
+    /// <summary>
+    /// Makes a process the member with its name, which ends any other process of that name. Under a new name, the process becomes the member that was added
+    /// with one of its peer URLs, or else a new member.
+    /// </summary>
+    public static RegisteredMember Join(PostgresSession session, PostgresDatabase database, RegisteredMember member) => Change(session, database, members =>
     {
-        var join = session.Sql(
+        ClusterVersion.Require(PostgresSchema.ReadClusterVersion(session, database));
+        var known = members.FirstOrDefault(one => one.Name == member.Name) ?? members.FirstOrDefault(one => one.Name.Length == 0 && one.PeerUrls.Intersect(member.PeerUrls).Any());
+        return session.Sql(
             $"""
-            WITH known AS (
-                UPDATE {database.Members} SET name = $2, peer_urls = $3, client_urls = $4, silo = $5, process = $6
-                WHERE id = (SELECT id FROM {database.Members} WHERE name = $2 OR (name = '' AND peer_urls && $3) ORDER BY name DESC LIMIT 1 FOR UPDATE)
-                RETURNING {Columns}),
-            made AS (
-                INSERT INTO {database.Members} ({Columns}) SELECT $1, $2, $3, $4, $5, $6, false WHERE NOT EXISTS (SELECT 1 FROM known)
-                ON CONFLICT (name) WHERE name <> '' DO UPDATE SET peer_urls = $3, client_urls = $4, silo = $5, process = $6
-                RETURNING {Columns})
-            SELECT * FROM known UNION ALL SELECT * FROM made
+            INSERT INTO {database.Members} ({Columns}) VALUES ($1, $2, $3, $4, $5, $6, false, $7, $8)
+            ON CONFLICT (id) DO UPDATE SET name = $2, peer_urls = $3, client_urls = $4, silo = $5, process = $6, release = $7, max_version = $8
+            RETURNING {Columns}
             """,
-            [(long)RandomId.New(), member.Name, member.PeerUrls.ToArray(), member.ClientUrls.ToArray(), member.Silo, member.Process]);
-        return session.Durably(join.TimeoutSeconds, () => join.Rows(Member)).Single();
-    }
+            [(long)(known?.Id ?? RandomId.New()), member.Name, member.PeerUrls.ToArray(), member.ClientUrls.ToArray(), member.Silo, member.Process, member.Release, (long)member.MaxVersion]);
+    });
 
     public static RegisteredMember Add(PostgresSession session, PostgresDatabase database, IReadOnlyList<string> urls, int? maxLearners) =>
         Change(session, database, members =>
@@ -38,7 +37,7 @@ internal static class PostgresMembers
             EtcdException.ThrowIf(AreTaken(members, 0, urls) ? EtcdError.PeerUrlExists : null);
             EtcdException.ThrowIf(members.Count(static member => member.IsLearner) >= maxLearners ? EtcdError.TooManyLearners : null);
             return session.Sql(
-                $"INSERT INTO {database.Members} ({Columns}) VALUES ($1, '', $2, ARRAY[]::text[], '', '', $3) RETURNING {Columns}",
+                $"INSERT INTO {database.Members} ({Columns}) VALUES ($1, '', $2, ARRAY[]::text[], '', '', $3, '', 0) RETURNING {Columns}",
                 [(long)RandomId.New(), urls.ToArray(), maxLearners is not null]);
         });
 
@@ -88,6 +87,7 @@ internal static class PostgresMembers
         using var transaction = session.BeginTransaction();
         session.Sql($"LOCK TABLE {database.Members} IN SHARE ROW EXCLUSIVE MODE").Execute();
         var changed = evaluate(Read(session, database)).Rows(Member).Single();
+        PostgresSchema.RaiseClusterVersion(session, database, Read(session, database).Select(static member => member.MaxVersion));
         return session.Durably(PostgresDatabase.CommandTimeoutSeconds, () =>
         {
             transaction.Commit();
@@ -102,5 +102,9 @@ internal static class PostgresMembers
         members.Where(member => member.Id != id).SelectMany(static member => member.PeerUrls).Intersect(urls).Any();
 
     private static RegisteredMember Member(NpgsqlDataReader row) => new(
-        (ulong)row.GetInt64(0), row.GetString(1), row.GetFieldValue<string[]>(2), row.GetFieldValue<string[]>(3), row.GetString(4), row.GetString(5), row.GetBoolean(6));
+        (ulong)row.GetInt64(0), row.GetString(1), row.GetFieldValue<string[]>(2), row.GetFieldValue<string[]>(3), row.GetString(4), row.GetString(5), row.GetBoolean(6))
+    {
+        Release = row.GetString(7),
+        MaxVersion = row.GetInt32(8),
+    };
 }

@@ -16,7 +16,7 @@ internal static class PostgresSchema
     // An arbitrary advisory lock key that nothing else uses.
     private const long MigrationLock = 0x4772_616E_6172_79;
 
-    // Each step runs once, in order. The number of steps is the schema version.
+    // The steps of cluster version 1. Each runs once, in order. The number of steps that have run is the schema version.
     private static readonly string[] Steps =
     [
         """
@@ -121,7 +121,14 @@ internal static class PostgresSchema
         );
         INSERT INTO {0}.snapshot_writer (owner, token, renewed_at) VALUES (0, 0, now());
         """,
+        """
+        ALTER TABLE {0}.member ADD COLUMN release text NOT NULL DEFAULT '', ADD COLUMN max_version integer NOT NULL DEFAULT 1;
+        ALTER TABLE {0}.version ADD COLUMN cluster_version integer NOT NULL DEFAULT 1;
+        """,
     ];
+
+    /// <summary>The steps after those. Each runs when all members support its cluster version, so no member meets a schema that it does not know.</summary>
+    internal static List<(int ClusterVersion, string Sql)> LaterSteps { get; } = [];
 
     /// <summary>Creates or upgrades the tables in one transaction.</summary>
     /// <exception cref="EngineFailedException">The tables belong to a newer release, or the user lacks a privilege.</exception>
@@ -132,15 +139,20 @@ internal static class PostgresSchema
             using var transaction = session.BeginTransaction();
             (session.Sql($"SELECT pg_advisory_xact_lock({MigrationLock})") with { TimeoutSeconds = TimeoutSeconds }).Execute();
             var version = ReadOrCreateVersion(session, database);
-            if (version > Steps.Length)
+            if (version >= Steps.Length)
+            {
+                ClusterVersion.Require(ReadClusterVersion(session, database));
+            }
+
+            if (version > Steps.Length + LaterSteps.Count)
             {
                 throw new EngineFailedException(
-                    $"the tables in schema {database.SchemaName} have version {version}, but this release supports up to {Steps.Length}: run the release that wrote them, or a newer one");
+                    $"the tables in schema {database.SchemaName} have version {version}, but this release supports up to {Steps.Length + LaterSteps.Count}: run the release that wrote them, or a newer one");
             }
 
             if (version < Steps.Length)
             {
-                Upgrade(session, database, version);
+                Upgrade(session, database, version, Steps);
             }
 
             transaction.Commit();
@@ -149,6 +161,19 @@ internal static class PostgresSchema
         {
             throw new EngineFailedException(
                 $"{database.Refusal(exception)}. The user needs CREATE on the database, or USAGE and CREATE on an existing schema, and must own the tables in it", exception);
+        }
+    }
+
+    public static int ReadClusterVersion(PostgresSession session, PostgresDatabase database) => session.Sql($"SELECT cluster_version FROM {database.Schema}.version").Scalar<int>();
+
+    /// <summary>Raises the cluster version as far as all members allow, and upgrades the tables with it. The caller's transaction has locked the members.</summary>
+    public static void RaiseClusterVersion(PostgresSession session, PostgresDatabase database, IEnumerable<int> maxVersions)
+    {
+        var current = ReadClusterVersion(session, database);
+        if (ClusterVersion.Raised(current, maxVersions) is var raised && raised > current)
+        {
+            Upgrade(session, database, ReadOrCreateVersion(session, database), [.. Steps, .. LaterSteps.TakeWhile(step => step.ClusterVersion <= raised).Select(static step => step.Sql)]);
+            session.RunScript($"UPDATE {database.Schema}.version SET cluster_version = {raised}");
         }
     }
 
@@ -168,16 +193,16 @@ internal static class PostgresSchema
         return session.Sql($"SELECT version::bigint FROM {database.Schema}.version").Scalar<long>();
     }
 
-    private static void Upgrade(PostgresSession session, PostgresDatabase database, long version)
+    private static void Upgrade(PostgresSession session, PostgresDatabase database, long version, string[] steps)
     {
         // A running member of schema version 5 holds this lock while it writes a snapshot and deletes records.
         (session.Sql("SELECT pg_advisory_xact_lock(hashtextextended($1, 0))", $"{database.SchemaName}.snapshot") with { TimeoutSeconds = TimeoutSeconds }).Execute();
-        foreach (var step in Steps.Skip((int)version))
+        foreach (var step in steps.Skip((int)version))
         {
             session.RunScript(string.Format(CultureInfo.InvariantCulture, step, database.Schema), TimeoutSeconds);
         }
 
-        session.RunScript($"UPDATE {database.Schema}.version SET version = {Steps.Length}");
+        session.RunScript($"UPDATE {database.Schema}.version SET version = {steps.Length}");
     }
 
     private static string CreateSegments(string table, int count, string key) => string.Concat(

@@ -24,9 +24,9 @@ public sealed class GranaryHost : IAsyncDisposable
     public IServiceProvider Services => _server.Services;
 
     /// <summary>
-    /// Completes with the reason when the server can no longer write, when the other members have declared its silo dead, or when one of
-    /// your background services has failed. Dispose of the host and exit then, so that a supervisor can restart the process.
-    /// <see cref="RunAsync"/> does this automatically.
+    /// Completes with the reason when the server can no longer write, when the other members have declared its silo dead, when it must
+    /// restart to load a snapshot, or when one of your background services has failed.
+    /// Dispose of the host and exit then, so that a supervisor can restart the process. <see cref="RunAsync"/> does this automatically.
     /// </summary>
     public Task<string> Failed => _server.Failed;
 
@@ -80,7 +80,9 @@ public sealed class GranaryHost : IAsyncDisposable
         {
             Settings.CheckNames(settings.Keys);
             var options = Settings.Read(settings, configFile: null, new Dictionary<string, string>(), static what => throw new SettingsException(what));
-            return new GranaryHost(await GranaryServer.Start(options, cancellationToken, configureSilo));
+            return options.Raft.IsWitness
+                ? throw new SettingsException("a witness has no silo: run it with the granary command")
+                : new GranaryHost(await GranaryServer.Start(options, cancellationToken, configureSilo));
         }
         catch (Exception exception) when (exception is SettingsException or ServerFailedException)
         {

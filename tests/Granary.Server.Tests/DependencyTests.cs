@@ -24,7 +24,7 @@ public sealed class DependencyTests
         ["Api"] = ["Grains"],
         ["Gateway"] = ["Api"],
         ["Console"] = ["Gateway", "Client"],
-        ["Hosting"] = ["Console", "Replication.Postgres"],
+        ["Hosting"] = ["Console", "Replication.Postgres", "Replication.Raft"],
         ["Server"] = ["Hosting"],
         ["Client"] = ["Protos"],
         ["Configuration"] = ["Client"],
@@ -52,12 +52,14 @@ public sealed class DependencyTests
     // Packages flow through project references, so only the compiled assemblies show which of them a project uses.
     [Theory]
     [InlineData("Npgsql", "Granary.Replication.Postgres")]
+    [InlineData("DotNext", "Granary.Replication.Raft")]
     [InlineData("Microsoft.AspNetCore", "Granary.Console", "Granary.Gateway", "Granary.Hosting", "granary")]
     [InlineData("Grpc.AspNetCore", "Granary.Hosting")]
     [InlineData("System.CommandLine", "granary")]
     [InlineData("Spectre.Console", "granary")]
     [InlineData(
-        "Orleans", "Granary.Api", "Granary.Console", "Granary.Gateway", "Granary.Grains", "Granary.Grains.Abstractions", "Granary.Hosting", "Granary.Replication.Postgres", "Granary.Streams", "granary")]
+        "Orleans", "Granary.Api", "Granary.Console", "Granary.Gateway", "Granary.Grains", "Granary.Grains.Abstractions", "Granary.Hosting", "Granary.Replication.Postgres",
+        "Granary.Replication.Raft", "Granary.Streams", "granary")]
     public void A_library_is_used_only_by_its_layers(string library, params string[] layers)
     {
         var users = Directory.GetFiles(AppContext.BaseDirectory, "*.dll").Select(Path.GetFileNameWithoutExtension)

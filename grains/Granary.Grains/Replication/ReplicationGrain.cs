@@ -10,7 +10,7 @@ namespace Granary.Grains.Replication;
 
 /// <summary>Serves the leader's records and read index to its followers.</summary>
 [Reentrant, LeaderPlacement, GrainDirectory(HomeDirectory.OfTerms)]
-internal sealed class ReplicationGrain(Replica replica, ICommitLog log, IRecordRelay replication) : Grain, IReplicationGrain
+internal sealed class ReplicationGrain(Replica replica, ICommitLog log, IRecordRelay? relay = null) : Grain, IReplicationGrain
 {
     public async ValueTask<long> ReadIndex(CancellationToken cancellationToken)
     {
@@ -19,5 +19,5 @@ internal sealed class ReplicationGrain(Replica replica, ICommitLog log, IRecordR
     }
 
     public async ValueTask<ReplicatedRecords> Records(long after, CancellationToken cancellationToken) =>
-        new(await replication.Read(KeyRangeGrainKey.Term(this.GetPrimaryKeyString()), after, cancellationToken));
+        new(relay is null ? null : await relay.Read(KeyRangeGrainKey.Term(this.GetPrimaryKeyString()), after, cancellationToken));
 }

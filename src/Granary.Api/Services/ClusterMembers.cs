@@ -17,6 +17,8 @@ internal sealed class ClusterMembers(Replica replica, RoleLoop roles, IMemberReg
     private static readonly TimeSpan ReplicaTimeout = TimeSpan.FromSeconds(2);
     private static readonly TimeSpan RefreshTimeout = TimeSpan.FromSeconds(1);
 
+    public int Version => registry.Version;
+
     public async Task<IReadOnlyList<Member>> List(bool mustBeCurrent)
     {
         if (mustBeCurrent)
@@ -47,7 +49,7 @@ internal sealed class ClusterMembers(Replica replica, RoleLoop roles, IMemberReg
 
     public async Task TransferLeadership(ulong id, CancellationToken cancellationToken)
     {
-        var target = (await OrTimeout(registry.List())).FirstOrDefault(member => member.Id == id && !member.IsLearner && member.Name.Length > 0)
+        var target = (await OrTimeout(registry.List())).FirstOrDefault(member => member.Id == id && !member.IsLearner && member.Silo.Length > 0)
             ?? throw new EtcdException(EtcdError.BadLeaderTransferee);
 
         // The leader resigns only for a member that is running and has disk space.
@@ -68,6 +70,10 @@ internal sealed class ClusterMembers(Replica replica, RoleLoop roles, IMemberReg
         catch (EngineUnavailableException)
         {
             throw new EtcdException(EtcdError.Timeout);
+        }
+        catch (EngineFailedException)
+        {
+            throw new EtcdException(EtcdError.Stopped);
         }
     }
 

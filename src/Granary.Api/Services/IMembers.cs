@@ -6,6 +6,9 @@ namespace Granary.Api.Services;
 /// <summary>The membership operations of the API. Every method throws <see cref="Mvcc.Errors.EtcdException"/> with etcd's error.</summary>
 internal interface IMembers
 {
+    /// <summary>The <see cref="Replication.Engines.ClusterVersion"/>.</summary>
+    int Version { get; }
+
     /// <param name="mustBeCurrent">False if the last known list is acceptable while the registry is unavailable or slow.</param>
     Task<IReadOnlyList<Member>> List(bool mustBeCurrent);
 

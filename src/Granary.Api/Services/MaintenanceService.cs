@@ -1,3 +1,4 @@
+using System.Globalization;
 using Granary.Api.Calls;
 using Granary.Api.Health;
 using Granary.Api.Identity;
@@ -33,6 +34,7 @@ internal sealed class MaintenanceService(
         if (call.Metadata(ProductVersion.MetadataKey) is not null)
         {
             call.AddTrailer(ProductVersion.MetadataKey, ProductVersion.Granary);
+            call.AddTrailer(ProductVersion.ClusterMetadataKey, members.Version.ToString(CultureInfo.InvariantCulture));
         }
 
         var state = replica.State;

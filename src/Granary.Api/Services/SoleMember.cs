@@ -1,25 +1,42 @@
-using Granary.Api.Calls;
 using Granary.Api.Routing;
+using Granary.Mvcc;
 using Granary.Mvcc.Auth;
 using Granary.Mvcc.Errors;
 using Granary.Protos;
 using Granary.Replication.Commits;
+using Granary.Replication.Engines;
 using Granary.Storage.Replicas;
-using Grpc.Core;
 
 namespace Granary.Api.Services;
 
-/// <summary>The membership of a server with its own log. It is the only member: it cannot be removed, and no members can be added.</summary>
-internal sealed class SoleMember(Replica replica, ICommitLog log, LocalMember member, ApiOptions options) : IMembers
+/// <summary>The membership of a server with its own log. It cannot be removed, and it becomes a member of a Raft cluster when another member is added.</summary>
+internal sealed class SoleMember(Replica replica, ICommitLog log, LocalMember member, IClusterGrowth growth, ApiOptions options) : IMembers
 {
+    private readonly Lock _gate = new();
+    private volatile Member? _added;
+
+    public int Version => ClusterVersion.Supported;
+
     private IReadOnlyList<string> PeerUrls => replica.State.PeerUrls ?? options.AdvertisedPeerUrls;
 
-    public Task<IReadOnlyList<Member>> List(bool mustBeCurrent) => Task.FromResult<IReadOnlyList<Member>>(
-        [new Member { ID = member.Id, Name = options.Name, PeerURLs = { PeerUrls }, ClientURLs = { options.AdvertiseClientUrls } }]);
+    public Task<IReadOnlyList<Member>> List(bool mustBeCurrent)
+    {
+        var self = new Member { ID = member.Id, Name = options.Name, PeerURLs = { PeerUrls }, ClientURLs = { options.AdvertiseClientUrls } };
+        return Task.FromResult<IReadOnlyList<Member>>(_added is { } added ? [.. new[] { self, added }.OrderBy(static one => one.ID)] : [self]);
+    }
 
-    public Task<Member> Add(IReadOnlyList<string> peerUrls, bool isLearner) => throw (peerUrls.Intersect(PeerUrls).Any()
-        ? new EtcdException(EtcdError.PeerUrlExists)
-        : CallErrors.Of(StatusCode.Unimplemented, "etcdserver: this server is a cluster of its own and takes no further members: several share a log with --engine=postgres"));
+    public Task<Member> Add(IReadOnlyList<string> peerUrls, bool isLearner)
+    {
+        lock (_gate)
+        {
+            EtcdException.ThrowIf(peerUrls.Intersect(PeerUrls).Any() ? EtcdError.PeerUrlExists : null);
+            EtcdException.ThrowIf(isLearner && options.MaxLearners == 0 ? EtcdError.TooManyLearners : null);
+            EtcdException.ThrowIf(_added is null ? null : EtcdError.Stopped);
+            var added = new RegisteredMember(RandomId.New(), "", [.. peerUrls], [], "", "", isLearner);
+            growth.Grow(added);
+            return Task.FromResult(_added = new Member { ID = added.Id, PeerURLs = { peerUrls }, IsLearner = isLearner });
+        }
+    }
 
     public Task SetPeerUrls(ulong id, IReadOnlyList<string> peerUrls, Caller caller) =>
         id == member.Id ? log.SetPeerUrls(new PeerUrlsRecord([.. peerUrls]), caller) : throw new EtcdException(EtcdError.MemberNotFound);
@@ -30,5 +47,5 @@ internal sealed class SoleMember(Replica replica, ICommitLog log, LocalMember me
 
     public Task TransferLeadership(ulong id, CancellationToken cancellationToken) => throw new EtcdException(EtcdError.BadLeaderTransferee);
 
-    private EtcdException ErrorFor(ulong id, EtcdError ifSelf) => new(id == member.Id ? ifSelf : EtcdError.MemberNotFound);
+    private EtcdException ErrorFor(ulong id, EtcdError ifSelf) => new(id == member.Id ? ifSelf : id == _added?.ID ? EtcdError.Stopped : EtcdError.MemberNotFound);
 }

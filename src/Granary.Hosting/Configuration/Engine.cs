@@ -13,4 +13,7 @@ internal enum Engine
     /// The log is in PostgreSQL, shared by the members of a cluster, one of which is the leader. The replica is in the data directory.
     /// </summary>
     Postgres,
+
+    /// <summary>In the data directory, and replicated to those of the other members by Raft.</summary>
+    Raft,
 }

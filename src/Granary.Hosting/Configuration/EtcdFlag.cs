@@ -5,18 +5,16 @@ namespace Granary.Hosting.Configuration;
 /// <param name="Objection">Returns what is wrong with a value and how to fix it, or null for a harmless value. If null, every value is accepted.</param>
 /// <param name="IsSwitch">Whether the flag may appear without a value, which means true.</param>
 /// <param name="IsInFilesOnly">Whether only configuration files have it.</param>
-/// <param name="ObjectionAlone">The same kind of check, applied only if the server does not share its log with other members.</param>
-internal sealed record EtcdFlag(
-    string Name, Func<string, string?>? Objection = null, bool IsSwitch = false, bool IsInFilesOnly = false, Func<string, string?>? ObjectionAlone = null)
+internal sealed record EtcdFlag(string Name, Func<string, string?>? Objection = null, bool IsSwitch = false, bool IsInFilesOnly = false)
 {
     public string EnvironmentVariable => Flag.VariableOf("ETCD_", Name);
 
     /// <exception cref="SettingsException">Ignoring the value would change the guarantees for clients.</exception>
-    public void Check(string value, string source, bool hasMembers)
+    public void Check(string value, string source)
     {
         try
         {
-            if ((Objection?.Invoke(value) ?? (hasMembers ? null : ObjectionAlone?.Invoke(value))) is { } objection)
+            if (Objection?.Invoke(value) is { } objection)
             {
                 throw new SettingsException($"{source}: {objection}");
             }

@@ -6,9 +6,7 @@ namespace Granary.Hosting.Configuration;
 /// </summary>
 internal static class EtcdFlags
 {
-    private const string ByDatabase = "members find each other through a shared database (--engine=postgres)";
-
-    private const string Discovery = $"requests member discovery, but {ByDatabase}: remove it";
+    private const string Discovery = "requests member discovery, which Granary does not have: remove it, and list the members in --initial-cluster";
 
     private const string Version2 = "requests etcd's API version 2, which Granary does not serve: move its clients to version 3, then remove it";
 
@@ -22,7 +20,7 @@ internal static class EtcdFlags
         "experimental-backend-bbolt-freelist-type", "bootstrap-defrag-threshold-megabytes", "experimental-bootstrap-defrag-threshold-megabytes",
 
         // Elections, peer communication and consistency checks.
-        "raft-read-timeout", "raft-write-timeout", "initial-cluster-token",
+        "raft-read-timeout", "raft-write-timeout",
         "compact-hash-check-time", "experimental-compact-hash-check-time",
         "downgrade-check-time", "experimental-downgrade-check-time", "snapshot-catchup-entries", "experimental-snapshot-catchup-entries",
 
@@ -45,7 +43,7 @@ internal static class EtcdFlags
 
     private static readonly string[] IgnoredSwitches =
     [
-        "initial-election-tick-advance", "strict-reconfig-check", "pre-vote", "peer-skip-client-san-verification",
+        "initial-election-tick-advance", "pre-vote", "peer-skip-client-san-verification",
         "experimental-peer-skip-client-san-verification", "experimental-compact-hash-check-enabled", "next-cluster-version-compatible",
         "discovery-insecure-transport", "discovery-insecure-skip-tls-verify",
         "socket-reuse-port", "socket-reuse-address", "memory-mlock", "experimental-memory-mlock", "enable-pprof", "debug", "enable-log-rotation",
@@ -63,16 +61,9 @@ internal static class EtcdFlags
         .. Ignored.Select(static name => new EtcdFlag(name)),
         .. IgnoredSwitches.Select(static name => new EtcdFlag(name, IsSwitch: true)),
 
-        new("initial-cluster", ObjectionAlone: SeveralMembers),
-        new(
-            "initial-cluster-state",
-            static value => value is "new" or "existing" ? null : $"\"{value}\" is neither new nor existing",
-            ObjectionAlone: static value => value != "existing" ? null
-                : $"asks to join a cluster, but {ByDatabase}, so this server would start empty. Remove it; `granary import` copies the data of another cluster"),
         .. Named(["discovery", "discovery-srv", "discovery-srv-name", "discovery-proxy", "discovery-token", "discovery-endpoints"], Discovery),
         .. Named(["discovery-cert", "discovery-key", "discovery-cacert", "discovery-user", "discovery-password"], Discovery),
         new("proxy", static value => value == "off" ? null : "asks for a proxy mode, which Granary does not have: remove it"),
-        Switch("force-new-cluster", "asks for a new cluster from a member's data, which Granary does not support: restore a snapshot, see `granary snapshot restore --help`"),
         Switch("enable-v2", Version2),
         .. Named(["experimental-enable-v2v3"], Version2),
 
@@ -95,15 +86,6 @@ internal static class EtcdFlags
     // A file may explicitly set these to false.
     private static EtcdFlag Section(string name, string objection) =>
         new(name, value => FlagValues.IsFalse(value) ? null : objection, IsInFilesOnly: true);
-
-    // NAME=URL, and the same name again for each further URL of a member.
-    private static string? SeveralMembers(string value)
-    {
-        var members = FlagValues.List(value).Select(static member => member.Split('=')[0]).Distinct().ToList();
-        return members.Count == 1 ? null
-            : $"names {members.Count} members ({string.Join(", ", members)}), but {ByDatabase}, so they would be independent stores. " +
-              "List only this member, or remove it";
-    }
 
     /// <summary>Applies a list of etcd feature gates.</summary>
     /// <exception cref="FormatException">A feature is unsupported or unknown.</exception>

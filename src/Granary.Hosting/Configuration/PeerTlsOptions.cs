@@ -32,9 +32,7 @@ internal sealed record PeerTlsOptions
     /// </summary>
     public IReadOnlyList<string> AllowedHostnames { get; init; } = [];
 
-    /// <summary>
-    /// Whether each member generates a self-signed certificate, which the others trust through the shared database.
-    /// </summary>
+    /// <summary>Whether each member generates a self-signed certificate. The others verify it only if they share a database.</summary>
     public bool AutoTls { get; init; }
 
     public bool HasCertificate => CertificateFile is not null || KeyFile is not null;

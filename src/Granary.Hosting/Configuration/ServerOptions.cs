@@ -22,8 +22,11 @@ internal sealed record ServerOptions
     /// <summary>The database settings for <see cref="Engine.Postgres"/>.</summary>
     public PostgresOptions Postgres { get; init; } = new() { ConnectionString = "" };
 
+    /// <summary>The settings for <see cref="Engine.Raft"/>.</summary>
+    public RaftSettings Raft { get; init; } = new();
+
     /// <summary>Whether the engine replicates the log among several members.</summary>
-    public bool IsCluster => Engine == Engine.Postgres;
+    public bool IsCluster => Engine is Engine.Postgres or Engine.Raft;
 
     public ClusterTimes Times { get; init; } = new();
 
@@ -78,7 +81,7 @@ internal sealed record ServerOptions
 
     public IReadOnlyList<string> AdvertiseClientUrls { get; init; } = ["http://localhost:2379"];
 
-    /// <summary>Where the silo listens for other members; unused if this process has its own log.</summary>
+    /// <summary>Where this member listens for the others; unused by a single server.</summary>
     public IReadOnlyList<ListenUrl> ListenPeerUrls { get; init; } = [ListenUrl.Parse("http://localhost:2380")];
 
     /// <summary>The explicitly configured URLs at which other members reach this one, or null.</summary>

@@ -25,12 +25,11 @@ internal static class SettingSources
             }
         }
 
-        var hasMembers = settings.Any(static setting => SharesLog(setting.Flag.Name, setting.Value));
         foreach (var flag in EtcdFlags.All.Where(static flag => !flag.IsInFilesOnly))
         {
             if (Find(flag.Name, flag.EnvironmentVariable) is ({ Length: > 0 } value, var source))
             {
-                flag.Check(value, source, hasMembers);
+                flag.Check(value, source);
                 warn($"{source} has no meaning here and is ignored");
             }
         }
@@ -74,11 +73,11 @@ internal static class SettingSources
         }
 
         var settings = new List<Setting>();
-        var hasMembers = entries.Exists(static entry => SharesLog(entry.Key, entry.Value as string));
+        var hasDatabase = entries.Exists(static entry => SelectsPostgres(entry.Key, entry.Value as string));
         foreach (var (name, value) in entries)
         {
             // A connection string that was wrapped onto the next line can end up as a name.
-            var shownName = name.All(static letter => char.IsAsciiLetterOrDigit(letter) || letter is '-' or '_') || !hasMembers ? name : "(hidden)";
+            var shownName = name.All(static letter => char.IsAsciiLetterOrDigit(letter) || letter is '-' or '_') || !hasDatabase ? name : "(hidden)";
             var texts = ConfigFile.Texts($"{path}: {shownName}", value).ToList();
             if (Flags.Effective.FirstOrDefault(flag => flag.Name == name) is { } flag)
             {
@@ -93,7 +92,7 @@ internal static class SettingSources
             }
             else if (EtcdFlags.ByName.TryGetValue(name, out var etcdFlag))
             {
-                texts.ForEach(text => etcdFlag.Check(text.Value, text.Source, hasMembers));
+                texts.ForEach(text => etcdFlag.Check(text.Value, text.Source));
                 if (texts.Count > 0)
                 {
                     warn($"{path}: {name} has no meaning here and is ignored");
@@ -114,5 +113,5 @@ internal static class SettingSources
         return settings;
     }
 
-    private static bool SharesLog(string name, string? value) => name == "engine" && nameof(Engine.Postgres).Equals(value, StringComparison.OrdinalIgnoreCase);
+    private static bool SelectsPostgres(string name, string? value) => name == "engine" && nameof(Engine.Postgres).Equals(value, StringComparison.OrdinalIgnoreCase);
 }

@@ -105,17 +105,7 @@ internal static class Settings
         }
 
         options = options with { Advisories = [.. settings.Where(StartsWithTilde).Select(TildeAdvisory), .. TlsChecks.OfClients(options), .. CheckRequestSize(options)] };
-        if (options.IsCluster)
-        {
-            options = options with { Advisories = [.. options.Advisories, .. TlsChecks.OfPeers(options)] };
-        }
-        else
-        {
-            // etcd deployments also pass these to a single member.
-            settings.Where(static setting => setting.Flag.Name.StartsWith("peer-", StringComparison.Ordinal) && !FlagValues.IsFalse(setting.Value)).ToList()
-                .ForEach(peers => warn($"{peers.Source} is for TLS between members, and is ignored without --engine=postgres"));
-        }
-
+        options = EngineChoice.BySettings(options, settings, warn);
         options = WithPostgres(options, environment);
         CheckTimes(options.Times);
         try
@@ -180,7 +170,7 @@ internal static class Settings
     private static string TildeAdvisory(Setting setting) =>
         $"{setting.Source}: ~ is not expanded, so the path is below {Environment.CurrentDirectory}. Write the full path if you mean the home directory";
 
-    private static string[] CheckRequestSize(ServerOptions options) => options is { Engine: Engine.Embedded, MaxRequestBytes: > LargeRequestBytes }
+    private static string[] CheckRequestSize(ServerOptions options) => options is { Engine: Engine.Embedded or Engine.Raft, MaxRequestBytes: > LargeRequestBytes }
         ? [$"--max-request-bytes makes each log segment {Data.LogSizes.For("", options.MaxRequestBytes).SegmentBytes >> 20} MiB large, and the disk must hold at least three"]
         : [];
 }

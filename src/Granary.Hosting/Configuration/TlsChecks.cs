@@ -65,7 +65,14 @@ internal static class TlsChecks
                 $"cannot listen on {secure} without a certificate: set --peer-cert-file and --peer-key-file, or generate one with --peer-auto-tls");
         }
 
-        return [];
+        if (options.ListenPeerUrls.Any(static url => !url.IsSecure))
+        {
+            throw new SettingsException("--listen-peer-urls: either all of the URLs use https://, or none");
+        }
+
+        return options.Engine == Engine.Raft && tls is { AutoTls: true, TrustedCaFile: null }
+            ? ["--peer-auto-tls encrypts, but does not authenticate: any process that reaches the peer port has full access. Use --peer-trusted-ca-file to restrict it"]
+            : [];
     }
 
     private static void MustBelongTogether(string? certificateFile, string? keyFile, string prefix)

@@ -5,6 +5,7 @@ using Granary.Files;
 using Granary.Hosting.Configuration;
 using Granary.Log.Segments;
 using Granary.Replication.Migrations;
+using Granary.Replication.Raft.Startup;
 using Granary.Storage.Snapshots;
 
 namespace Granary.Hosting.Data;
@@ -16,6 +17,7 @@ internal sealed class DataDirectory
     private const string UnfinishedMark = "unfinished";
 
     private const string LogName = "log";
+    private const string RaftName = "raft";
     private const string StoreName = "store";
     private const string MigrationName = "migration";
     private const string CertificatesName = "certificates";
@@ -29,7 +31,7 @@ internal sealed class DataDirectory
     // with this working directory.
     private static readonly string[] OwnPatterns =
     [
-        LogName, StoreName, MigrationName, SharedLogMark, CertificatesName, DirectoryLock.FileName, UnfinishedMark, ProbeName, SnapshotExport.TemporaryFiles,
+        LogName, RaftName, RaftName + ".*", StoreName, MigrationName, SharedLogMark, CertificatesName, DirectoryLock.FileName, UnfinishedMark, ProbeName, SnapshotExport.TemporaryFiles,
         "lost+found", ".nfs*", "core", "core.*",
     ];
 
@@ -40,6 +42,8 @@ internal sealed class DataDirectory
     public string Log => System.IO.Path.Combine(Path, LogName);
 
     public string Store => System.IO.Path.Combine(Path, StoreName);
+
+    public RaftDirectory Raft => RaftIn(Path);
 
     public MigrationOptions Migration => new(Store, Log, System.IO.Path.Combine(Path, MigrationName));
 
@@ -68,6 +72,8 @@ internal sealed class DataDirectory
             file.Flush(flushToDisk: true);
         }
     }
+
+    public static RaftDirectory RaftIn(string path) => new(System.IO.Path.Combine(System.IO.Path.GetFullPath(path), RaftName));
 
     /// <summary>The directory of the server's self-signed certificates.</summary>
     public static string CertificatesIn(string path) => System.IO.Path.Combine(System.IO.Path.GetFullPath(path), CertificatesName);

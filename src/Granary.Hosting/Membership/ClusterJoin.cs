@@ -1,3 +1,4 @@
+using Granary.Api;
 using Granary.Grains.Replication;
 using Granary.Hosting.Configuration;
 using Granary.Hosting.Data;
@@ -30,13 +31,21 @@ internal sealed class ClusterJoin(
             {
                 // Checked again, because the silo may have taken a minute to join.
                 RemovedMember.Refuse(directory, options, await engine.Members.List());
-                var joined = await engine.Members.Join(new RegisteredMember(0, options.Name, options.AdvertisedPeerUrls, options.AdvertiseClientUrls, address, process, IsLearner: false));
+                var joined = await engine.Members.Join(new RegisteredMember(0, options.Name, options.AdvertisedPeerUrls, options.AdvertiseClientUrls, address, process, IsLearner: false)
+                {
+                    Release = ProductVersion.Granary,
+                    MaxVersion = ClusterVersion.Supported,
+                });
                 await members.Refresh();
                 return joined;
             },
             logger,
             cancellationToken);
-        directory.MarkSharedLog(self.Id);
+        if (options.Engine == Engine.Postgres)
+        {
+            directory.MarkSharedLog(self.Id);
+        }
+
         roles.Start(new Candidate(self.Id, address, process));
         _ = ResignWhenSiloFails();
         while (!roles.IsServing)
@@ -52,8 +61,9 @@ internal sealed class ClusterJoin(
 
         if (options.InitialCorruptCheck && await comparison.Differing(ComparisonTimeout, cancellationToken) is var (revision, differing) && differing.Contains(self.Id))
         {
+            var (rebuilt, source) = options.Engine == Engine.Raft ? (directory.Store, "another member") : (options.EffectiveDataDirectory, "the database");
             throw new SettingsException(
-                $"{options.EffectiveDataDirectory} differs from the other members' replicas at revision {revision}: move that directory away and restart. The replica is then rebuilt from the database");
+                $"{rebuilt} differs from the other members' replicas at revision {revision}: move that directory away and restart. The replica is then rebuilt from {source}");
         }
     }
 

@@ -9,23 +9,6 @@ namespace Granary.Hosting.Membership;
 /// </summary>
 internal sealed class NoSiloPort : IConnectionListenerFactory
 {
-    /// <summary>Replaces every listener that Orleans would open.</summary>
-    public static void Use(IServiceCollection services)
-    {
-        // Their service keys are internal to Orleans.
-        var listeners = services.Where(static service => service.IsKeyedService && service.ServiceType == typeof(IConnectionListenerFactory)).ToList();
-        if (listeners.Count == 0)
-        {
-            throw new InvalidOperationException("Cannot find Orleans' connection listeners to replace them; the silo would open a port.");
-        }
-
-        foreach (var listener in listeners)
-        {
-            services.Remove(listener);
-            services.AddKeyedSingleton<IConnectionListenerFactory, NoSiloPort>(listener.ServiceKey);
-        }
-    }
-
     public ValueTask<IConnectionListener> BindAsync(EndPoint endpoint, CancellationToken cancellationToken = default) => new(new Anonymous(endpoint));
 
     private sealed class Anonymous(EndPoint endpoint) : IConnectionListener

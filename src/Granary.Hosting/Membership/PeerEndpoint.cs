@@ -1,6 +1,7 @@
 using System.Net;
 using System.Net.Sockets;
 using Granary.Hosting.Configuration;
+using Granary.Replication.Engines;
 
 namespace Granary.Hosting.Membership;
 
@@ -9,31 +10,60 @@ namespace Granary.Hosting.Membership;
 /// <param name="Advertised">The address that the other members connect to.</param>
 internal sealed record PeerEndpoint(IPEndPoint Listen, IPEndPoint Advertised)
 {
+    private static readonly TimeSpan ResolveInterval = TimeSpan.FromMilliseconds(500);
+
+    /// <summary>Returns the endpoint of a starting member. A Raft member waits for its name to resolve, which for a new pod or container takes a moment.</summary>
+    /// <exception cref="SettingsException">The settings specify no usable endpoint, or it is in use.</exception>
+    public static async Task<PeerEndpoint> Reserve(ServerOptions options, ILogger logger, CancellationToken cancellationToken)
+    {
+        var retries = new RetryLog("DNS", logger);
+        while (options.Engine == Engine.Raft && Resolve(options) is null)
+        {
+            retries.Failed(NotResolved(options));
+            await Task.Delay(ResolveInterval, cancellationToken);
+        }
+
+        var peer = Of(options);
+        MustBeFree(options);
+        return peer;
+    }
+
     /// <summary>
-    /// Checks that no other process listens on the endpoint. Orleans would share the port with it, and the first silo would be taken for an earlier incarnation
+    /// Checks that no other process listens on the peer URLs. Orleans would share the port with it, and the first silo would be taken for an earlier incarnation
     /// of this one and be terminated.
     /// </summary>
-    /// <exception cref="SettingsException">The endpoint cannot be bound.</exception>
-    public void MustBeFree()
+    /// <exception cref="SettingsException">An endpoint cannot be bound.</exception>
+    public static void MustBeFree(ServerOptions options)
     {
-        try
+        foreach (var listen in options.ListenPeerUrls.Select(static url => url.EndPoint!))
         {
-            using var probe = new Socket(Listen.AddressFamily, SocketType.Stream, ProtocolType.Tcp);
-            probe.Bind(Listen);
-            probe.Listen();
-        }
-        catch (SocketException exception)
-        {
-            throw new SettingsException($"cannot listen for peers on {Listen}: {SystemErrors.OfListener(exception)}. Each member needs its own --listen-peer-urls");
+            try
+            {
+                using var probe = new Socket(listen.AddressFamily, SocketType.Stream, ProtocolType.Tcp);
+                probe.Bind(listen);
+                probe.Listen();
+            }
+            catch (SocketException exception)
+            {
+                throw new SettingsException($"cannot listen for peers on {listen}: {SystemErrors.OfListener(exception)}. Each member needs its own --listen-peer-urls");
+            }
         }
     }
 
     /// <exception cref="SettingsException">The settings specify no usable endpoint.</exception>
     public static PeerEndpoint Of(ServerOptions options)
     {
-        var listen = options.ListenPeerUrls.Count == 1 && options.ListenPeerUrls[0].EndPoint is { } endpoint
+        var listen = (options.ListenPeerUrls.Count == 1 || options.Engine == Engine.Raft) && options.ListenPeerUrls[0].EndPoint is { } endpoint
             ? endpoint
             : throw new SettingsException("--listen-peer-urls: specify exactly one address and port, such as http://10.0.0.1:2380");
+        return new PeerEndpoint(listen, Resolve(options) ?? throw new SettingsException(NotResolved(options)));
+    }
+
+    private static string NotResolved(ServerOptions options) =>
+        $"--initial-advertise-peer-urls={options.AdvertisedPeerUrls[0]}: {new Uri(options.AdvertisedPeerUrls[0]).Host} does not resolve to an address: check DNS, or use an IP address";
+
+    private static IPEndPoint? Resolve(ServerOptions options)
+    {
         if (options.AdvertisedPeerUrls is not [var first, ..])
         {
             throw new SettingsException(
@@ -44,12 +74,15 @@ internal sealed record PeerEndpoint(IPEndPoint Listen, IPEndPoint Advertised)
         try
         {
             var addresses = Dns.GetHostAddresses(url.IdnHost);
-            var address = addresses.FirstOrDefault(static one => one.AddressFamily == AddressFamily.InterNetwork) ?? addresses[0];
-            return new PeerEndpoint(listen, new IPEndPoint(address, url.Port));
+            return new IPEndPoint(addresses.FirstOrDefault(static one => one.AddressFamily == AddressFamily.InterNetwork) ?? addresses[0], url.Port);
         }
-        catch (Exception exception) when (exception is SocketException or ArgumentException)
+        catch (SocketException)
         {
-            throw new SettingsException($"--initial-advertise-peer-urls={first}: {url.Host} does not resolve to an address: check DNS, or use an IP address");
+            return null;
+        }
+        catch (ArgumentException)
+        {
+            throw new SettingsException(NotResolved(options));
         }
     }
 }

@@ -7,6 +7,7 @@ using Granary.Grains.Replication;
 using Granary.Hosting.Configuration;
 using Granary.Hosting.Tls;
 using Granary.Replication.Engines;
+using Granary.Replication.Raft.Network;
 using Microsoft.AspNetCore.Connections;
 using Orleans.Configuration;
 using Orleans.Connections.Security;
@@ -15,13 +16,12 @@ using SiloTlsOptions = Orleans.Connections.Security.TlsOptions;
 namespace Granary.Hosting.Membership;
 
 /// <summary>
-/// Secures connections between silos, either with certificates from a CA or with self-signed ones that the members publish in the member registry.
-/// Certificates are reloaded on a new connection if their files have changed.
+/// Secures the connections of silos and of Raft, either with certificates from a CA or with self-signed ones, which the members publish if the engine has a
+/// registry for them. Certificates are reloaded on a new connection if their files have changed.
 /// </summary>
-internal sealed partial class PeerTls
+internal sealed partial class PeerTls : IPeerSecurity
 {
     private readonly PeerTlsOptions _options;
-    private readonly IClusterEngine _engine;
     private readonly ILogger _logger;
     private readonly RejectionLog _rejections;
     private readonly Lock _gate = new();
@@ -30,11 +30,9 @@ internal sealed partial class PeerTls
     private volatile IReadOnlySet<string> _known = new HashSet<string>();
     private volatile IReadOnlyList<RegisteredMember> _members = [];
 
-    /// <exception cref="SettingsException">The files cannot be used.</exception>
-    public PeerTls(ServerOptions options, IClusterEngine engine, ILogger<PeerTls> logger)
+    private PeerTls(ServerOptions options, ILogger<PeerTls> logger)
     {
         _options = options.PeerTls;
-        _engine = engine;
         _logger = logger;
         _rejections = new RejectionLog(logger);
         if (_options.AutoTls && !_options.HasCertificate)
@@ -47,15 +45,56 @@ internal sealed partial class PeerTls
         _material = Read();
     }
 
+    /// <summary>The engine, once it has started. Raft makes connections before that.</summary>
+    public IClusterEngine? Engine { get; set; }
+
+    /// <summary>Returns null if the peer URLs do not use TLS. The data directory must be open.</summary>
+    /// <exception cref="SettingsException">The files cannot be used.</exception>
+    public static PeerTls? Of(ServerOptions options, ILoggerFactory loggers) => options.ListenPeerUrls[0].IsSecure ? new PeerTls(options, loggers.CreateLogger<PeerTls>()) : null;
+
+    public async Task<Stream> Accept(Stream connection, IPEndPoint remote, CancellationToken cancellationToken)
+    {
+        var stream = new SslStream(connection);
+        await stream.AuthenticateAsServerAsync(
+            new SslServerAuthenticationOptions
+            {
+                ServerCertificateContext = Current().Server,
+                AllowTlsResume = false,
+                ClientCertificateRequired = _options.RequiresClientCertificate,
+                RemoteCertificateValidationCallback = (_, certificate, sent, _) =>
+                    !_options.RequiresClientCertificate || Accepts(remote, certificate as X509Certificate2, sent, static _ => null),
+            },
+            cancellationToken);
+        return stream;
+    }
+
+    public async Task<Stream> Connect(Stream connection, IPEndPoint remote, string host, CancellationToken cancellationToken)
+    {
+        var stream = new SslStream(connection);
+        await stream.AuthenticateAsClientAsync(
+            new SslClientAuthenticationOptions
+            {
+                TargetHost = host,
+                ClientCertificateContext = Current().Client,
+                RemoteCertificateValidationCallback = (_, certificate, sent, errors) => Accepts(
+                    remote,
+                    certificate as X509Certificate2,
+                    sent,
+                    _ => errors.HasFlag(SslPolicyErrors.RemoteCertificateNameMismatch) ? $"it is not valid for {host}: add that name to it, or set --peer-cert-allowed-hostname" : null),
+            },
+            cancellationToken);
+        return stream;
+    }
+
     /// <summary>Publishes this member's certificate if it is self-signed, so that the other members accept it.</summary>
     public async Task RegisterCertificate(string name, CancellationToken cancellationToken)
     {
-        if (IsByRegistry)
+        if (IsSelfSigned && Engine?.Certificates is { } registry)
         {
-            await _engine.WhenAvailable(
+            await Engine.WhenAvailable(
                 async () =>
                 {
-                    await _engine.Members.RegisterCertificate(name, Thumbprint(_material.Server.TargetCertificate));
+                    await registry.RegisterCertificate(name, Thumbprint(_material.Server.TargetCertificate));
                     return true;
                 },
                 _logger,
@@ -117,29 +156,34 @@ internal sealed partial class PeerTls
             RemoteCertificateMode = mode,
             ClientCertificateMode = mode,
             RemoteCertificateValidation = (certificate, sent, errors) =>
-            {
-                var attempt = new HandshakeAttempt(remote);
-                var objection = certificate is null ? "the member sent no certificate"
-                    : IsByRegistry ? ObjectionByRegistry(certificate)
-                    : Objection(certificate, sent) ?? NameObjection(certificate, errors.HasFlag(SslPolicyErrors.RemoteCertificateNameMismatch) ? remote : null);
-                if (!attempt.Accepts(certificate, objection))
-                {
-                    _rejections.Write(attempt);
-                }
-
-                return objection is null;
-            },
+                Accepts(remote, certificate, sent, named => AddressObjection(named, errors.HasFlag(SslPolicyErrors.RemoteCertificateNameMismatch) ? remote : null)),
         };
     }
 
+    private bool Accepts(IPEndPoint? remote, X509Certificate2? certificate, X509Chain? sent, Func<X509Certificate2, string?> nameObjection)
+    {
+        var attempt = new HandshakeAttempt(remote);
+        var objection = certificate is null ? "the member sent no certificate"
+            : IsSelfSigned ? ObjectionByRegistry(certificate)
+            : Objection(certificate, sent) ?? (_options.AllowedHostnames is not { Count: > 0 } allowed ? nameObjection(certificate)
+                : ClientCertificates.IsForOneOf(certificate, allowed) ? null
+                : $"it is valid for none of {string.Join(", ", allowed)}");
+        if (!attempt.Accepts(certificate, objection))
+        {
+            _rejections.Write(attempt);
+        }
+
+        return objection is null;
+    }
+
     // The certificates are self-signed, so there is no CA to verify them.
-    private bool IsByRegistry => _options.AutoTls && _options.TrustedCaFile is null;
+    private bool IsSelfSigned => _options.AutoTls && _options.TrustedCaFile is null;
 
     private string? ObjectionByRegistry(X509Certificate2 certificate)
     {
         var thumbprint = Thumbprint(certificate);
-        return _known.Contains(thumbprint) ? null
-            : Reload(async () => _known = await _engine.Members.ListCertificates().ConfigureAwait(false))
+        return Engine?.Certificates is not { } registry || _known.Contains(thumbprint) ? null
+            : Reload(async () => _known = await registry.ListCertificates().ConfigureAwait(false))
                 ?? (_known.Contains(thumbprint) ? null : "no member has registered this self-signed certificate");
     }
 
@@ -159,15 +203,10 @@ internal sealed partial class PeerTls
     /// <summary>Orleans connects to IP addresses, so a certificate that does not name the address is compared with the peer URLs of the member there.</summary>
     /// <param name="certificate">The other member's certificate.</param>
     /// <param name="unnamed">The endpoint that was connected to, if the certificate does not name its address.</param>
-    private string? NameObjection(X509Certificate2 certificate, IPEndPoint? unnamed)
+    private string? AddressObjection(X509Certificate2 certificate, IPEndPoint? unnamed)
     {
-        if (_options.AllowedHostnames is { Count: > 0 } allowed)
-        {
-            return ClientCertificates.IsForOneOf(certificate, allowed) ? null : $"it is valid for none of {string.Join(", ", allowed)}";
-        }
-
         return unnamed is null || NamesPeerUrl() ? null
-            : Reload(async () => _members = await _engine.Members.List().ConfigureAwait(false))
+            : Reload(async () => _members = await Engine!.Members.List().ConfigureAwait(false))
                 ?? (NamesPeerUrl() ? null : $"it is valid neither for {unnamed.Address} nor for the host of that member's peer URL: add either to it, or set --peer-cert-allowed-hostname");
 
         bool NamesPeerUrl() => ClientCertificates.IsForOneOf(
@@ -184,9 +223,9 @@ internal sealed partial class PeerTls
             read().GetAwaiter().GetResult();
             return null;
         }
-        catch (EngineUnavailableException exception)
+        catch (Exception exception) when (exception is EngineUnavailableException or EngineFailedException)
         {
-            return $"the certificate cannot be checked against the database: {exception.Message}";
+            return $"the certificate cannot be checked against the member registry: {exception.Message}";
         }
     }
 

@@ -5,6 +5,7 @@ using Granary.Grains.Leases;
 using Granary.Grains.Watches;
 using Granary.Hosting.Health;
 using Granary.Replication.Commits;
+using Granary.Replication.Raft;
 using Granary.Storage.Replicas;
 using OpenTelemetry.Exporter;
 using OpenTelemetry.Metrics;
@@ -27,7 +28,7 @@ internal static class MetricsExtensions
     private static readonly string[] MeterNames =
     [
         KeyRangeMetrics.MeterName, CommitLogMetrics.Name, StorageMetrics.Name, HealthMetrics.MeterName, RpcMetrics.MeterName, ServerInstruments.MeterName,
-        ProcessInstruments.MeterName, PeerMetrics.MeterName, "Microsoft.Orleans", "System.Runtime", "Microsoft.AspNetCore.Server.Kestrel",
+        ProcessInstruments.MeterName, PeerMetrics.MeterName, RaftMetrics.MeterName, "Microsoft.Orleans", "System.Runtime", "Microsoft.AspNetCore.Server.Kestrel",
     ];
 
     /// <summary>Exports the meters of one server. Other servers in the process have factories of their own, whose meters are dropped here.</summary>

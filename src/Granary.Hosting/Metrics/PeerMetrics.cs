@@ -20,13 +20,18 @@ internal sealed class PeerMetrics
     // A connection exists before its member has joined, so traffic is counted by endpoint and attributed when it is read.
     private readonly ConcurrentDictionary<EndPoint, TrafficCounter> _traffic = new();
 
-    public PeerMetrics(MemberDirectory members, IMeterFactory meters)
+    public PeerMetrics(MemberDirectory members, IMemberRegistry registry, IMeterFactory meters)
     {
         _members = members;
         var meter = meters.Create(MeterName);
         meter.CreateObservableCounter("etcd_network_peer_sent_bytes_total", () => Each("To", static traffic => traffic.SentBytes), description: "Bytes sent to another member.");
         meter.CreateObservableCounter(
             "etcd_network_peer_received_bytes_total", () => Each("From", static traffic => traffic.ReceivedBytes), description: "Bytes received from another member.");
+        meter.CreateObservableGauge("granary.cluster.version", () => registry.Version, description: "The cluster version, which all members support.");
+        meter.CreateObservableGauge(
+            "granary.member.max_version",
+            () => members.LastKnown.Select(static member => new Measurement<long>(member.MaxVersion, Label("member", member), new("release", member.Release))),
+            description: "The highest cluster version that a member's release supports; 0 until it has started.");
         _failures = meter.CreateCounter<long>("etcd_network_peer_sent_failures_total", description: "Probes to which another member did not respond.");
         _roundTrips = meter.CreateHistogram(
             "etcd_network_peer_round_trip_time_seconds",

@@ -7,21 +7,22 @@ namespace Granary.Log.Segments;
 public sealed record SegmentLogCheck(long FirstIndex, long LastIndex, long Replayed)
 {
     /// <param name="directory">The log's directory.</param>
-    /// <param name="after">The last record that the state holds.</param>
+    /// <param name="after">The last record that the state holds. Null decodes every record that has not been recycled.</param>
     /// <param name="decode">Decodes each later record, and throws <see cref="InvalidDataException"/> if it cannot.</param>
     /// <returns>The result; null if there is no log, which is valid only for a state that holds no records.</returns>
     /// <exception cref="LogDamagedException">The log differs from what was made durable, or is inconsistent with the state.</exception>
-    public static SegmentLogCheck? Run(string directory, long after, ReplayRecord decode)
+    public static SegmentLogCheck? Run(string directory, long? after, ReplayRecord decode)
     {
         var found = Directory.Exists(directory) ? LogVerification.Verify(directory, DiskLogFiles.Instance) : null;
-        LogRecovery.RequireFit(directory, found, after);
+        var start = after ?? (found is null ? 0 : found.Segments[0].FirstIndex - 1);
+        LogRecovery.RequireFit(directory, found, start);
         if (found is null)
         {
             return null;
         }
 
         var replayed = 0L;
-        LogVerification.Replay(found, DiskLogFiles.Instance, after, (index, record) =>
+        LogVerification.Replay(found, DiskLogFiles.Instance, start, (index, record) =>
         {
             try
             {

@@ -28,6 +28,8 @@ public sealed record EtcdError(StatusCode Code, string Text)
 
     public static readonly EtcdError LeaderChanged = new(StatusCode.Unavailable, "etcdserver: leader changed");
     public static readonly EtcdError NoLeader = new(StatusCode.Unavailable, "etcdserver: no leader");
+    public static readonly EtcdError Unhealthy = new(StatusCode.Unavailable, "etcdserver: unhealthy cluster");
+    public static readonly EtcdError NotCapable = new(StatusCode.FailedPrecondition, "etcdserver: not capable");
     public static readonly EtcdError Stopped = new(StatusCode.Unavailable, "etcdserver: server stopped");
     public static readonly EtcdError WatchCanceled = new(StatusCode.Cancelled, "etcdserver: watch canceled");
     public static readonly EtcdError Timeout = new(StatusCode.Unavailable, "etcdserver: request timed out");

@@ -1,3 +1,5 @@
+using Granary.Replication.Raft.Storage;
+
 namespace Granary.Replication.Raft.Consensus;
 
 /// <summary>Brings the state machine past entries that the leader has trimmed. The state travels outside Raft.</summary>
@@ -8,8 +10,8 @@ namespace Granary.Replication.Raft.Consensus;
 public interface ISnapshotFetcher
 {
     /// <summary>
-    /// Returns whether the state machine durably has everything up to an index. If not, it starts fetching a later state from a member, unless it is already
+    /// Returns whether the state machine durably has everything up to a base. If not, it starts fetching a later state from a member, unless it is already
     /// doing so. It must not block; the leader asks again with each heartbeat.
     /// </summary>
-    bool HasOrFetches(long index, ulong member);
+    bool HasOrFetches(LogBase snapshot, ulong member);
 }

@@ -41,7 +41,7 @@ public sealed class RaftNode : IAsyncDisposable
         try
         {
             await cluster.Start(isAlone, cancellationToken);
-            return new RaftNode(log, options, cluster, new RequestHandler(cluster, log, promise, snapshots, options.Times.LeaseTime));
+            return new RaftNode(log, options, cluster, new RequestHandler(cluster, log, promise, snapshots, options));
         }
         catch
         {

@@ -2,6 +2,7 @@ using DotNext.Net.Cluster.Consensus.Raft;
 using Granary.Mvcc.Errors;
 using Granary.Replication.Raft.Library;
 using Granary.Replication.Raft.Storage;
+using Granary.Replication.Raft.Transport;
 using Granary.Replication.Roles;
 
 namespace Granary.Replication.Raft.Consensus;
@@ -11,13 +12,14 @@ public sealed class RaftTerm
 {
     private readonly LibraryCluster _cluster;
     private readonly RaftLog _log;
+    private readonly RaftOptions _options;
     private readonly LeaderLease _lease;
 
     internal RaftTerm(LibraryCluster cluster, RaftLog log, RaftOptions options, long number, CancellationToken lost)
     {
-        (_cluster, _log, Number, Lost) = (cluster, log, number, lost);
+        (_cluster, _log, _options, Number, Lost) = (cluster, log, options, number, lost);
         _lease = new LeaderLease(options.Times.LeaseTime, options.Times.RequestTimeout, options.Clock, lost);
-        Ended = Task.Run(() => RenewLease(options), CancellationToken.None);
+        Ended = Task.Run(RenewLease, CancellationToken.None);
     }
 
     public long Number { get; }
@@ -62,6 +64,57 @@ public sealed class RaftTerm
         token => _log.Voters.Ids.SetEquals([member]) ? throw new EtcdException(EtcdError.NotEnoughStartedMembers) : _cluster.RemoveVoter(member, token),
         cancellationToken);
 
+    /// <summary>The last entry that another member has acknowledged in this term; 0 for none.</summary>
+    public long MatchOf(ulong member) => _cluster.Progress.MatchOf(member, Number);
+
+    /// <summary>Whether another member has responded within the election timeout.</summary>
+    public bool IsActive(ulong member) => _cluster.Progress.HasResponded(member, _options.Times.LeaseTime);
+
+    /// <summary>Returns a sender of the committed entries for a member that is not a voter.</summary>
+    public LearnerFeed FeedOf(ulong member) => new(_cluster.NewLink(member), _log, _options, Number);
+
+    /// <summary>
+    /// Steps down, so that another voter is elected without the election timeout. The caller has stopped proposing. If the successor cannot be brought up to
+    /// date or notified, an ordinary election follows.
+    /// </summary>
+    public async Task Resign(ulong successor)
+    {
+        await UpdateSuccessor(successor);
+        if (Lost.IsCancellationRequested)
+        {
+            return;
+        }
+
+        await _cluster.Resign();
+        if (Lost.IsCancellationRequested)
+        {
+            // The successor is last, because it needs the votes that the others' promises withhold.
+            await Task.WhenAll(_log.Voters.Ids.Where(id => id != _options.MemberId && id != successor && IsActive(id)).Select(Notify));
+            await Notify(successor);
+        }
+
+        async Task Notify(ulong member) => await ((Task)_cluster.NewLink(member).Send(new RaftRequest.Resigned(_options.MemberId, Number, successor), CancellationToken.None))
+            .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+    }
+
+    private async Task UpdateSuccessor(ulong successor)
+    {
+        using var deadline = CancellationTokenSource.CreateLinkedTokenSource(Lost);
+        deadline.CancelAfter(_options.Times.LeaseTime);
+        try
+        {
+            while (MatchOf(successor) < _log.LastIndex)
+            {
+                await _cluster.ForceReplicationAsync(deadline.Token);
+                await Task.Delay(TimeSpan.FromMilliseconds(1), deadline.Token);
+            }
+        }
+        catch (Exception exception) when (exception is OperationCanceledException or NotLeaderException or ObjectDisposedException)
+        {
+            // The successor is too slow, or the term is over.
+        }
+    }
+
     private async Task ChangeVoters(Func<CancellationToken, Task> change, CancellationToken cancellationToken)
     {
         EtcdException.ThrowIf(Lost.IsCancellationRequested ? EtcdError.LeaderChanged : null);
@@ -77,17 +130,18 @@ public sealed class RaftTerm
     }
 
     // The library's own lease is a timer, which stands still while the process does. This one is measured on a clock, from before the heartbeats were sent.
-    private async Task RenewLease(RaftOptions options)
+    private async Task RenewLease()
     {
         try
         {
             while (true)
             {
-                var sentAt = options.Clock.GetTimestamp();
+                var sentAt = _options.Clock.GetTimestamp();
                 await _cluster.ForceReplicationAsync(Lost);
                 Lost.ThrowIfCancellationRequested();
-                _lease.Extend(sentAt);
-                await Task.Delay(options.Times.HeartbeatInterval, Lost);
+                var shortfall = _options.Times.LeaseTime - _options.ShortestElectionTimeout();
+                _lease.Extend(sentAt - (long)(shortfall.TotalSeconds * _options.Clock.TimestampFrequency));
+                await Task.Delay(_options.Times.HeartbeatInterval, Lost);
             }
         }
         catch (Exception exception) when (exception is OperationCanceledException or NotLeaderException or ObjectDisposedException)

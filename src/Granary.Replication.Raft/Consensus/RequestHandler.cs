@@ -7,10 +7,11 @@ namespace Granary.Replication.Raft.Consensus;
 
 /// <summary>Handles the requests of other members. It keeps this member's vote promise, and passes the library only the requests that it handles correctly.</summary>
 [SuppressMessage("Design", "CA1001", Justification = "Requests may still arrive after the node has stopped, and the semaphore has no wait handle.")]
-internal sealed class RequestHandler(LibraryCluster cluster, RaftLog log, VotePromise promise, ISnapshotFetcher snapshots, TimeSpan maxWait)
+internal sealed class RequestHandler(LibraryCluster cluster, RaftLog log, VotePromise promise, ISnapshotFetcher snapshots, RaftOptions options)
 {
     // One at a time, so that no vote is granted between a promise and the acknowledgement that depends on it.
     private readonly SemaphoreSlim _turn = new(1);
+    private long _resignedTerm;
 
     public async Task<RaftResponse> Handle(RaftRequest request)
     {
@@ -24,7 +25,7 @@ internal sealed class RequestHandler(LibraryCluster cluster, RaftLog log, VotePr
         }
 
         // By then the sender has stopped waiting. Without the limit, its retries would pile up while this member's disk is stalled.
-        if (!await _turn.WaitAsync(maxWait))
+        if (!await _turn.WaitAsync(options.Times.LeaseTime))
         {
             throw new TimeoutException("An earlier request is still waiting for the disk.");
         }
@@ -36,9 +37,14 @@ internal sealed class RequestHandler(LibraryCluster cluster, RaftLog log, VotePr
                 return promise.IsInForce ? Rejection() : await cluster.Handle(vote);
             }
 
-            if (request.Term < log.Term)
+            if (request.Term < log.Term || request.Term <= _resignedTerm)
             {
                 return Rejection();
+            }
+
+            if (request is RaftRequest.Resigned resigned)
+            {
+                return await Release(resigned);
             }
 
             promise.Renew();
@@ -51,6 +57,19 @@ internal sealed class RequestHandler(LibraryCluster cluster, RaftLog log, VotePr
     }
 
     private RaftResponse Rejection() => new(log.Term, IsAccepted: false);
+
+    // This member has acknowledged no later leader, because it stores a leader's term first. The leases of earlier leaders ended before the sender's election.
+    private async Task<RaftResponse> Release(RaftRequest.Resigned request)
+    {
+        _resignedTerm = request.Term;
+        promise.Release();
+        if (request.Successor == options.MemberId)
+        {
+            await cluster.CampaignNow();
+        }
+
+        return new RaftResponse(log.Term, IsAccepted: true);
+    }
 
     private async Task<RaftResponse> Append(RaftRequest.Append request)
     {
@@ -69,7 +88,7 @@ internal sealed class RequestHandler(LibraryCluster cluster, RaftLog log, VotePr
     private async Task<RaftResponse> Install(RaftRequest.Snapshot request)
     {
         var isNeeded = request.Base.Index > log.CommitIndex;
-        if (isNeeded && snapshots.HasOrFetches(request.Base.Index, request.From))
+        if (isNeeded && snapshots.HasOrFetches(request.Base, request.From))
         {
             return await cluster.Handle(request);
         }

@@ -13,5 +13,8 @@ internal sealed class VotePromise(TimeSpan duration, TimeProvider clock)
 
     public bool IsInForce => clock.GetTimestamp() < Interlocked.Read(ref _until);
 
+    /// <summary>Ends the promise early, because the leader has given up its lease.</summary>
+    public void Release() => Interlocked.Exchange(ref _until, 0);
+
     public void Renew() => Interlocked.Exchange(ref _until, clock.GetTimestamp() + (long)(duration.TotalSeconds * clock.TimestampFrequency));
 }

@@ -2,7 +2,6 @@ using System.Diagnostics.CodeAnalysis;
 using DotNext.IO.Log;
 using DotNext.Net.Cluster;
 using DotNext.Net.Cluster.Consensus.Raft;
-using Granary.Replication.Engines;
 using Granary.Replication.Raft.Consensus;
 using Granary.Replication.Raft.Storage;
 using Granary.Replication.Raft.Transport;
@@ -29,13 +28,15 @@ internal sealed class LibraryCluster : RaftCluster<Peer>
 
     [SetsRequiredMembers]
     public LibraryCluster(LibraryState state, RaftLog log, RaftOptions options, IRaftTransport transport, VotePromise promise, ILogger logger)
-        : base(new Settings(options.Times))
+        : base(new Settings(options))
     {
         AuditTrail = state;
         (_state, _log, _options, _transport, _promise, _logger) = (state, log, options, transport, promise, logger);
     }
 
     public Safeguards Safeguards => _log.Safeguards;
+
+    public MemberProgress Progress { get; } = new();
 
     /// <summary>False while the library's member list lags the log. A candidate could otherwise lag by two voter changes, and win with a disjoint quorum.</summary>
     public bool MayCampaign => HasCurrentVoters && MayVoteForItself;
@@ -114,6 +115,27 @@ internal sealed class LibraryCluster : RaftCluster<Peer>
         await RemoveMemberAsync(Peer.IdOf(member), voters, static peer => peer.MemberId, cancellationToken);
     }
 
+    /// <summary>Steps down if this member is the leader.</summary>
+    public async Task Resign() => await ResignAsync(CancellationToken.None);
+
+    /// <summary>Starts an election without waiting for the election timeout. The library has no such operation, so its timer is restarted with no delay.</summary>
+    public async Task CampaignNow()
+    {
+        await EnableStandbyModeAsync();
+        var usual = LibraryTimers<Peer>.ElectionTimeout(this);
+        LibraryTimers<Peer>.ElectionTimeout(this) = 1;
+        try
+        {
+            await RevertToNormalModeAsync();
+        }
+        finally
+        {
+            LibraryTimers<Peer>.ElectionTimeout(this) = usual;
+        }
+    }
+
+    public PeerLink NewLink(ulong member) => new(_transport, _options.MemberId, member, _options.Times, Progress);
+
     public RaftRequest.PreVote NewPreVote(long lastIndex, long lastTerm)
     {
         var committed = _log.LastCommitted;
@@ -135,14 +157,12 @@ internal sealed class LibraryCluster : RaftCluster<Peer>
         }
 
         // The term must be adopted first: from then on, every leader that this member accepts has the committed entry.
-        if (term <= _log.Term && _log.TermAt(committed.Index) == committed.Term)
-        {
-            await _log.Commit(committed.Index, cancellationToken);
-        }
+        await _log.LearnCommit(committed, term, cancellationToken);
     }
 
     public async Task<RaftResponse> Handle(RaftRequest.PreVote request)
     {
+        ForgetLeader();
         await LearnFromPreVote(request.Term, request.Committed, CancellationToken.None);
         var result = await PreVoteAsync(AnyKnownMember(), request.Term + 1, request.LastIndex, request.LastTerm, stateVersion: 0, CancellationToken.None);
         return new RaftResponse(result.Term, result.Value == PreVoteResult.Accepted);
@@ -151,6 +171,7 @@ internal sealed class LibraryCluster : RaftCluster<Peer>
     /// <summary>Handles a vote request. Only one may be in progress at a time.</summary>
     public async Task<RaftResponse> Handle(RaftRequest.Vote request)
     {
+        ForgetLeader();
         _state.Candidate = request.From;
         var result = await VoteAsync(AnyKnownMember(), request.Term, request.LastIndex, request.LastTerm, stateVersion: 0, CancellationToken.None);
         return new RaftResponse(result.Term, result.Value);
@@ -175,8 +196,17 @@ internal sealed class LibraryCluster : RaftCluster<Peer>
     // The library votes only for members of its own list. A lagging voter does not know a new one, which may be the only member that can be elected.
     private ClusterMemberId AnyKnownMember() => Members.FirstOrDefault()?.Id ?? default;
 
-    private Peer NewPeer(ulong member) =>
-        new(this, member, _options, member == _options.MemberId ? null : new PeerLink(_transport, _options.MemberId, member, _options.Times));
+    // The library's followers reject candidates until their own random timeout has passed, so a failover would take the longest of them. The vote promise,
+    // which the caller has checked, replaces that rule. A leader keeps it.
+    private void ForgetLeader()
+    {
+        if (LeadershipToken.IsCancellationRequested)
+        {
+            LibraryTimers<Peer>.LastLeaderContact(this) = default;
+        }
+    }
+
+    private Peer NewPeer(ulong member) => new(this, _log, member, _options, member == _options.MemberId ? null : NewLink(member));
 
     // In the background, because the library commits a follower's entries under the lock that a change of its member list needs.
     private async Task FollowVoters()
@@ -209,11 +239,20 @@ internal sealed class LibraryCluster : RaftCluster<Peer>
         _votersApplied.Notify();
     }
 
-    private sealed class Settings(ClusterTimes times) : IClusterMemberConfiguration
+    private sealed class Settings(RaftOptions options) : IClusterMemberConfiguration
     {
-        public double HeartbeatThreshold => times.HeartbeatInterval / times.LeaseTime;
+        // In election timeouts. The first campaign starts just after the other voters' promises have ended.
+        private const double EarliestCampaign = 1.05;
+        private const double CampaignSpread = 0.5;
 
-        public ElectionTimeout ElectionTimeout => new() { LowerValue = (int)times.LeaseTime.TotalMilliseconds, UpperValue = (int)(2 * times.LeaseTime.TotalMilliseconds) };
+        private double Earliest => options.Times.LeaseTime.TotalMilliseconds * (EarliestCampaign + (options.IsReluctant ? CampaignSpread : 0));
+
+        public double HeartbeatThreshold => options.Times.HeartbeatInterval.TotalMilliseconds / Earliest;
+
+        public ElectionTimeout ElectionTimeout => new() { LowerValue = (int)Earliest, UpperValue = (int)(Earliest + (CampaignSpread * options.Times.LeaseTime.TotalMilliseconds)) };
+
+        // The rounds that may wait for one member. The library counts a member with more as unavailable.
+        public int MaxReplicationLag => 256;
 
         public bool Standby => false;
 

@@ -4,18 +4,23 @@ using DotNext.IO;
 using DotNext.Net.Cluster;
 using DotNext.Net.Cluster.Consensus.Raft;
 using Granary.Replication.Raft.Consensus;
+using Granary.Replication.Raft.Storage;
 using Granary.Replication.Raft.Transport;
 
 namespace Granary.Replication.Raft.Library;
 
 /// <summary>A voter as the library sees it: it turns the library's calls into requests, and their responses into the library's results.</summary>
 /// <param name="cluster">This process's node.</param>
+/// <param name="log">This process's log.</param>
 /// <param name="memberId">The voter, which may be this member.</param>
 /// <param name="options">This member's settings.</param>
 /// <param name="link">The link to the voter; null if it is this member.</param>
-internal sealed class Peer(LibraryCluster cluster, ulong memberId, RaftOptions options, PeerLink? link) : IRaftClusterMember, IDisposable
+internal sealed class Peer(LibraryCluster cluster, RaftLog log, ulong memberId, RaftOptions options, PeerLink? link) : IRaftClusterMember, IDisposable
 {
     private IRaftClusterMember.ReplicationState _state;
+
+    // The end of the last request that the voter has accepted.
+    private (long Term, long Index) _acknowledged;
 
     public event Action<ClusterMemberStatusChangedEventArgs> MemberStatusChanged
     {
@@ -65,7 +70,7 @@ internal sealed class Peer(LibraryCluster cluster, ulong memberId, RaftOptions o
         long term, TList entries, long prevLogIndex, long prevLogTerm, long commitIndex, CancellationToken token)
     {
         var batch = (LibraryBatch)(object)entries;
-        var response = await Send(new RaftRequest.Append(options.MemberId, term, prevLogIndex, prevLogTerm, batch.Entries, commitIndex), token);
+        var response = await Replicate(new RaftRequest.Append(options.MemberId, term, prevLogIndex, prevLogTerm, batch.Entries, commitIndex), batch.IsPartial, token);
         var lastTerm = batch.Entries.Count > 0 ? batch.Entries[^1].Term : prevLogTerm;
         return new() { Term = response.Term, Value = new() { Result = ResultOf(response, lastTerm == term, batch.IsPartial), LastIndex = response.LastPossibleMatch } };
     }
@@ -97,6 +102,28 @@ internal sealed class Peer(LibraryCluster cluster, ulong memberId, RaftOptions o
         !response.IsAccepted ? HeartbeatResult.Rejected
         : endsInOwnTerm && !(isPartial && cluster.Safeguards.HasFlag(Safeguards.PartialAcknowledgement)) ? HeartbeatResult.ReplicatedWithLeaderTerm
         : HeartbeatResult.Replicated;
+
+    // The library sends each round to a voter on its own, so a slow voter would flush once per round and lag by its whole queue. A request therefore also
+    // carries the later entries, and the rounds that it has covered need none. Such a round ends before the last entry sent, so it started before that
+    // request was sent, and the response confirms leadership for it too.
+    private async Task<RaftResponse> Replicate(RaftRequest.Append request, bool isPartial, CancellationToken token)
+    {
+        var end = request.PreviousIndex + request.Entries.Count;
+        if (!isPartial && _acknowledged.Term == request.Term && end < _acknowledged.Index)
+        {
+            token.ThrowIfCancellationRequested();
+            return new RaftResponse(request.Term, IsAccepted: true);
+        }
+
+        if (!isPartial && end < log.LastIndex && log.Read(request.PreviousIndex + 1, long.MaxValue, options.MaxBatchBytes).Entries is var all && all.Count > request.Entries.Count)
+        {
+            request = request with { Entries = all };
+        }
+
+        var response = await Send(request, token);
+        _acknowledged = response.IsAccepted ? (request.Term, request.PreviousIndex + request.Entries.Count) : default;
+        return response;
+    }
 
     private async Task<RaftResponse> Send(RaftRequest request, CancellationToken token)
     {

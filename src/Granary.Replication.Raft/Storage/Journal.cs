@@ -6,10 +6,12 @@ namespace Granary.Replication.Raft.Storage;
 
 /// <summary>
 /// Makes frames durable in the order in which they were staged. One thread writes all staged frames with one flush, so the leader can replicate an entry
-/// while it is being flushed. A failure is permanent.
+/// while it is being flushed. A full disk stalls the journal until space is freed; any other failure is permanent.
 /// </summary>
 internal sealed class Journal : IDisposable
 {
+    private static readonly TimeSpan FullDiskRetryInterval = TimeSpan.FromMilliseconds(100);
+
     private readonly IRecordLog _records;
     private readonly Thread _thread;
 
@@ -19,7 +21,7 @@ internal sealed class Journal : IDisposable
     private List<JournalFrame> _staged = [];
     private long _lastPosition;
     private long _durablePosition;
-    private bool _isClosing;
+    private volatile bool _isClosing;
 
     // The flush in progress or the last one, with its last position; and the flush that will take the staged frames.
     private (long Through, Task Task) _flushing;
@@ -90,7 +92,7 @@ internal sealed class Journal : IDisposable
                 {
                     head.Clear();
                     var payload = frame.Encode(head);
-                    var record = _records.BeginRecord(head.Written.Length + payload.Length);
+                    var record = BeginRecord(head.Written.Length + payload.Length);
                     record.Write(head.Written);
                     record.Write(payload.Span);
                     _records.EndRecord();
@@ -112,6 +114,21 @@ internal sealed class Journal : IDisposable
             _failed.SetResult(exception);
             flush?.SetException(exception);
             _nextFlush.SetException(exception);
+        }
+    }
+
+    private IBufferWriter<byte> BeginRecord(int bytes)
+    {
+        while (true)
+        {
+            try
+            {
+                return _records.BeginRecord(bytes);
+            }
+            catch (LogFullException) when (!_isClosing)
+            {
+                Thread.Sleep(FullDiskRetryInterval);
+            }
         }
     }
 

@@ -22,7 +22,9 @@ internal abstract record JournalFrame
             VoteType => new Vote(reader.Varint(), (ulong)reader.Varint()),
             EntryType => new Entry(reader.Varint(), new RaftEntry(reader.Varint(), KindOf(reader.Byte()), reader.Rest.ToArray())),
             BaseType => new Base(
-                new Vote(reader.Varint(), (ulong)reader.Varint()), reader.Varint(), new LogBase(reader.Varint(), reader.Varint(), VoterSet.Decode(reader.Rest))),
+                new Vote(reader.Varint(), (ulong)reader.Varint()),
+                reader.Varint(),
+                new LogBase(reader.Varint(), reader.Varint(), VoterSet.Decode(reader.LengthAndBytes())) { Summary = reader.Rest.ToArray() }),
             CommitType => new Commit(reader.Varint()),
             var type => throw new InvalidDataException($"the Raft journal has a record of the unknown type {type}"),
         };
@@ -81,7 +83,8 @@ internal abstract record JournalFrame
             head.Varint(LastIndex);
             head.Varint(Value.Index);
             head.Varint(Value.Term);
-            return Value.Voters.Encode();
+            head.LengthAndBytes(Value.Voters.Encode());
+            return Value.Summary;
         }
     }
 }

@@ -8,4 +8,7 @@ public sealed record LogBase(long Index, long Term, VoterSet Voters)
 {
     /// <summary>The base of a member that has not received anything yet.</summary>
     public static LogBase None { get; } = new(0, 0, new VoterSet([]));
+
+    /// <summary>What the state machine needs to know about the trimmed entries, apart from its snapshot. Raft stores and sends it, but does not read it.</summary>
+    public ReadOnlyMemory<byte> Summary { get; init; }
 }

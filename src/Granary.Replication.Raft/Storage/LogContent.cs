@@ -19,6 +19,8 @@ internal sealed class LogContent
 
     public long StoredCommitIndex { get; private set; }
 
+    public long SizeBytes { get; private set; }
+
     public long LastIndex => _firstIndex + _entries.Count - 1;
 
     /// <summary>Whether every entry after the base is present.</summary>
@@ -50,6 +52,7 @@ internal sealed class LogContent
                 _isMissingEntries |= _entries.Count > 0 && index != LastIndex + 1;
                 _firstIndex = index - _entries.Count;
                 _entries.Add((entry, position));
+                SizeBytes += entry.SizeBytes;
                 break;
 
             case JournalFrame.Base(var vote, var lastIndex, var newBase):
@@ -64,9 +67,19 @@ internal sealed class LogContent
     private void Keep(long first, long last)
     {
         var end = (int)Math.Clamp(last - _firstIndex + 1, 0, _entries.Count);
-        _entries.RemoveRange(end, _entries.Count - end);
+        Remove(end, _entries.Count - end);
         var start = (int)Math.Clamp(first - _firstIndex, 0, _entries.Count);
-        _entries.RemoveRange(0, start);
+        Remove(0, start);
         _firstIndex += start;
+    }
+
+    private void Remove(int start, int count)
+    {
+        for (var i = start; i < start + count; i++)
+        {
+            SizeBytes -= _entries[i].Entry.SizeBytes;
+        }
+
+        _entries.RemoveRange(start, count);
     }
 }

@@ -1,4 +1,10 @@
 namespace Granary.Replication.Raft.Storage;
 
 /// <summary>An entry of the Raft log. Its payload must not be modified.</summary>
-public sealed record RaftEntry(long Term, EntryKind Kind, ReadOnlyMemory<byte> Payload);
+public sealed record RaftEntry(long Term, EntryKind Kind, ReadOnlyMemory<byte> Payload)
+{
+    private const int OverheadBytes = 128;
+
+    /// <summary>The approximate memory that the entry occupies in a log.</summary>
+    public long SizeBytes => Payload.Length + OverheadBytes;
+}

@@ -61,6 +61,11 @@ public sealed class RaftLog : IDisposable
 
     public long LastIndex => Locked(static log => log._content.LastIndex);
 
+    /// <summary>The approximate memory that the entries occupy.</summary>
+    public long SizeBytes => Locked(static log => log._content.SizeBytes);
+
+    public int MaxPayloadBytes => _journal.MaxPayloadBytes;
+
     /// <summary>The last entry that this process knows to be committed. It restarts near the base.</summary>
     public long CommitIndex => Interlocked.Read(ref _commitIndex);
 
@@ -85,14 +90,34 @@ public sealed class RaftLog : IDisposable
     /// Makes a new log that of a founding member. All founders must pass the same voters. The log starts after index 1, so a member that joins later first
     /// receives a snapshot, which names the voters.
     /// </summary>
+    /// <param name="voters">The founders.</param>
+    /// <param name="term">The term before the first election.</param>
+    /// <param name="summary">The <see cref="LogBase.Summary"/> of the initial state.</param>
     /// <exception cref="InvalidOperationException">The log is not new.</exception>
-    public Task Bootstrap(VoterSet voters)
+    public Task Bootstrap(VoterSet voters, long term = 1, ReadOnlyMemory<byte> summary = default)
     {
         lock (_gate)
         {
             return _lastPosition == 0
-                ? Rebase(new JournalFrame.Base(new JournalFrame.Vote(1, 0), 1, new LogBase(1, 1, voters)))
+                ? Rebase(new JournalFrame.Base(new JournalFrame.Vote(term, 0), 1, new LogBase(1, term, voters) { Summary = summary }))
                 : throw new InvalidOperationException("Only a new Raft log can be bootstrapped.");
+        }
+    }
+
+    /// <summary>
+    /// Makes a member the only voter without a quorum, and commits its whole log and one more entry. No node may run on the log. The other voters must never
+    /// be heard again, because their logs may conflict with these commits.
+    /// </summary>
+    public Task ForceSoleVoter(ulong member, ReadOnlyMemory<byte> payload)
+    {
+        lock (_gate)
+        {
+            var term = _content.Vote.Term + 1;
+            Stage(new JournalFrame.Vote(term, member));
+            Stage(new JournalFrame.Entry(_content.LastIndex + 1, new RaftEntry(term, EntryKind.Data, payload)));
+            Stage(new JournalFrame.Entry(_content.LastIndex + 1, new RaftEntry(term, EntryKind.Voters, new VoterSet([member]).Encode())));
+            AdvanceCommit(_content.LastIndex);
+            return Flush();
         }
     }
 
@@ -128,11 +153,13 @@ public sealed class RaftLog : IDisposable
     }
 
     /// <summary>Discards the committed entries up to an index, whose effects the state machine has made durable. A member that needs them gets a snapshot.</summary>
-    public Task Trim(long index)
+    /// <param name="index">The last entry to discard.</param>
+    /// <param name="summary">The <see cref="LogBase.Summary"/> as of that entry.</param>
+    public Task Trim(long index, ReadOnlyMemory<byte> summary = default)
     {
         lock (_gate)
         {
-            index = Math.Min(index, _commitIndex);
+            ArgumentOutOfRangeException.ThrowIfGreaterThan(index, _commitIndex);
             if (index <= _content.Base.Index)
             {
                 return Task.CompletedTask;
@@ -140,7 +167,7 @@ public sealed class RaftLog : IDisposable
 
             var change = VoterChanges(_content.Base.Index, index).LastOrDefault();
             var voters = change == 0 ? _content.Base.Voters : VoterSet.Decode(_content[change].Payload.Span);
-            return Rebase(new JournalFrame.Base(_content.Vote, _content.LastIndex, new LogBase(index, _content[index].Term, voters)));
+            return Rebase(new JournalFrame.Base(_content.Vote, _content.LastIndex, new LogBase(index, _content[index].Term, voters) { Summary = summary }));
         }
     }
 
@@ -248,6 +275,18 @@ public sealed class RaftLog : IDisposable
         {
             cancellationToken.ThrowIfCancellationRequested();
             return AdvanceCommit(index);
+        }
+    }
+
+    /// <summary>Advances the commit index to an entry that another member knows to be committed, if this log has that entry.</summary>
+    /// <param name="entry">The committed entry.</param>
+    /// <param name="knownInTerm">The other member's term. Only leaders of that term or a later one are certain to have the entry.</param>
+    /// <param name="cancellationToken">A token that cancels the wait for the disk.</param>
+    internal async ValueTask LearnCommit((long Index, long Term) entry, long knownInTerm, CancellationToken cancellationToken)
+    {
+        if (knownInTerm <= Term && TermAt(entry.Index) == entry.Term)
+        {
+            await Commit(entry.Index, cancellationToken);
         }
     }
 

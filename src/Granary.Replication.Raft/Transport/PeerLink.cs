@@ -1,18 +1,20 @@
 using Granary.Replication.Engines;
+using Granary.Replication.Roles;
 
 namespace Granary.Replication.Raft.Transport;
 
 /// <summary>Sends requests to one member, with timeouts.</summary>
 /// <remarks>
 /// The library waits for every member in an election, and in a round of heartbeats that commits nothing. So votes have a short timeout, and a member that has
-/// timed out fails immediately until a ping in the background succeeds.
+/// just failed fails immediately until a ping in the background succeeds.
 /// </remarks>
-internal sealed class PeerLink(IRaftTransport transport, ulong self, ulong member, ClusterTimes times)
+internal sealed class PeerLink(IRaftTransport transport, ulong self, ulong member, ClusterTimes times, MemberProgress progress)
 {
     // The vote timeout is a fraction of the election timeout. It grows after each timeout, so that a voter with a slow disk is eventually heard.
     private const double MinVoteTimeout = 0.2;
     private const double MaxVoteTimeout = 0.8;
 
+    private readonly LastTime _failed = new();
     private double _voteTimeout = MinVoteTimeout;
     private volatile bool _isSilent;
     private bool _isPinging;
@@ -20,24 +22,28 @@ internal sealed class PeerLink(IRaftTransport transport, ulong self, ulong membe
     /// <exception cref="Exception">The member is unavailable.</exception>
     public async Task<RaftResponse> Send(RaftRequest request, CancellationToken cancellationToken)
     {
-        if (_isSilent)
+        // An old failure says nothing about a member that has not been needed since.
+        if (_isSilent && (Volatile.Read(ref _isPinging) || _failed.IsWithin(times.LeaseTime / 2)))
         {
             StartPing();
-            throw new TimeoutException("The member has not responded since an earlier request timed out.");
+            throw new TimeoutException("The member has not responded since an earlier request failed.");
         }
 
         var isVote = request is RaftRequest.Vote or RaftRequest.PreVote;
         try
         {
-            var response = await Send(request, times.LeaseTime * (isVote ? _voteTimeout : 1), cancellationToken);
+            var response = await Send(request, times.LeaseTime * (isVote ? _voteTimeout : request is RaftRequest.Resigned ? MinVoteTimeout : 1), cancellationToken);
             _voteTimeout = request is RaftRequest.Append ? MinVoteTimeout : _voteTimeout;
+            _isSilent = false;
+            progress.Record(member, request, response);
             return response;
         }
-        catch (TimeoutException)
+        catch (Exception exception) when (!cancellationToken.IsCancellationRequested)
         {
-            _voteTimeout = isVote ? Math.Min(2 * _voteTimeout, MaxVoteTimeout) : _voteTimeout;
+            _voteTimeout = isVote && exception is TimeoutException ? Math.Min(2 * _voteTimeout, MaxVoteTimeout) : _voteTimeout;
             _isSilent = true;
             StartPing();
+            _failed.Note();
             throw;
         }
     }
@@ -56,9 +62,10 @@ internal sealed class PeerLink(IRaftTransport transport, ulong self, ulong membe
         }
     }
 
+    // A refused connection fails at once, so the pings are paced.
     private void StartPing()
     {
-        if (!Interlocked.Exchange(ref _isPinging, true))
+        if (!_failed.IsWithin(times.HeartbeatInterval / 2) && !Interlocked.Exchange(ref _isPinging, true))
         {
             // Not awaited: it ends within its timeout, and cannot fail.
             _ = Ping();
@@ -69,7 +76,15 @@ internal sealed class PeerLink(IRaftTransport transport, ulong self, ulong membe
     {
         var ping = Send(new RaftRequest.Ping(self), times.LeaseTime, CancellationToken.None);
         await ((Task)ping).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        _isSilent = !ping.IsCompletedSuccessfully;
+        if (ping.IsCompletedSuccessfully)
+        {
+            _isSilent = false;
+        }
+        else
+        {
+            _failed.Note();
+        }
+
         Volatile.Write(ref _isPinging, false);
     }
 }

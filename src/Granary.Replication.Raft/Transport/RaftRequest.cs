@@ -18,6 +18,9 @@ public abstract record RaftRequest(ulong From, long Term)
     /// <summary>The entries after <paramref name="PreviousIndex"/>. Without entries it is a heartbeat.</summary>
     public sealed record Append(ulong From, long Term, long PreviousIndex, long PreviousTerm, IReadOnlyList<RaftEntry> Entries, long CommitIndex) : RaftRequest(From, Term);
 
+    /// <summary>Notifies a voter that the leader of the term has stepped down and ended its lease. The successor campaigns immediately.</summary>
+    public sealed record Resigned(ulong From, long Term, ulong Successor) : RaftRequest(From, Term);
+
     /// <summary>Notifies a member that the leader's log starts after <paramref name="Base"/>. The member fetches the state itself.</summary>
     public sealed record Snapshot(ulong From, long Term, LogBase Base) : RaftRequest(From, Term);
 }

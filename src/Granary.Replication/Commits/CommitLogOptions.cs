@@ -9,6 +9,12 @@ public sealed record CommitLogOptions
     /// <summary>The range map of a new cluster. An existing cluster keeps its own.</summary>
     public RangeMap InitialRanges { get; init; } = RangeMap.SplitAt([]);
 
+    /// <summary>The ID of a new cluster; 0 for a random one. An existing cluster keeps its own.</summary>
+    public ulong InitialClusterId { get; init; }
+
+    /// <summary>Returns the cluster version, which limits the kinds of records.</summary>
+    public Func<int> ClusterVersion { get; init; } = static () => Engines.ClusterVersion.Supported;
+
     /// <summary>The new term, its leader ID and the leader's member ID, if they are assigned externally; null to use the term after the replica's.</summary>
     public (long Term, ulong LeaderId, ulong MemberId)? Leadership { get; init; }
 

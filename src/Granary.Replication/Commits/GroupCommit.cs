@@ -16,6 +16,7 @@ internal sealed partial class GroupCommit
 {
     private readonly TimeSpan _slowThreshold;
     private readonly MessageThrottle _slowThrottle = new();
+    private readonly Func<int> _clusterVersion;
     private readonly ILogger _logger;
     private readonly IRecordLog _records;
     private readonly Replica _replica;
@@ -29,6 +30,7 @@ internal sealed partial class GroupCommit
     public GroupCommit(IRecordLog records, Replica replica, ReplicaFlush replicaFlush, LogCapacity space, CommitLogOptions options, ILogger logger)
     {
         _slowThreshold = options.SlowThreshold;
+        _clusterVersion = options.ClusterVersion;
         _logger = logger;
         _records = records;
         _replica = replica;
@@ -94,7 +96,7 @@ internal sealed partial class GroupCommit
         var term = new TermRecord(
             options.Leadership?.Term ?? state.Term + 1,
             options.Leadership?.LeaderId ?? RandomId.New(),
-            state.ClusterId != 0 ? state.ClusterId : RandomId.New(),
+            state.ClusterId != 0 ? state.ClusterId : options.InitialClusterId != 0 ? options.InitialClusterId : RandomId.New(),
             options.Leadership?.MemberId ?? (state.MemberId != 0 ? state.MemberId : RandomId.New()),
             state.Ranges ?? options.InitialRanges);
         Encode(term);
@@ -119,14 +121,15 @@ internal sealed partial class GroupCommit
     {
         var commits = 0;
         var bytes = 0L;
+        var version = _clusterVersion();
         foreach (var pending in group)
         {
             if (_sequencer.Place(pending, _replica.State.Term, _space.Disk) is { } record)
             {
                 Encode(record);
-                if (_encoded.Written.Length > _records.MaxRecordBytes)
+                if (_encoded.Written.Length > _records.MaxRecordBytes || record.MinClusterVersion > version)
                 {
-                    pending.Fail(new EtcdException(EtcdError.RequestTooLarge));
+                    pending.Fail(new EtcdException(record.MinClusterVersion > version ? EtcdError.NotCapable : EtcdError.RequestTooLarge));
                     continue;
                 }
 

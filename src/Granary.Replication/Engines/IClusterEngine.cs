@@ -15,6 +15,9 @@ public interface IClusterEngine : IDisposable
 
     IMemberRegistry Members { get; }
 
+    /// <summary>Where members publish their self-signed certificates; null if the engine has no such place before members communicate.</summary>
+    ICertificateRegistry? Certificates { get; }
+
     IReplicaSource ReplicaSource { get; }
 
     /// <summary>Returns the cluster's random name, which keeps the silos of another cluster from being mistaken for its own.</summary>

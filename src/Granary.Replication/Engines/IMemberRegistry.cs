@@ -3,14 +3,17 @@ namespace Granary.Replication.Engines;
 /// <summary>The durable list of a cluster's members. Each method makes one attempt, and throws as <see cref="List"/> does.</summary>
 public interface IMemberRegistry
 {
+    /// <summary>The <see cref="ClusterVersion"/> as this process last saw it. The actual one is never lower.</summary>
+    int Version { get; }
+
     /// <summary>Returns all members, ordered by ID.</summary>
     /// <exception cref="EngineUnavailableException">The engine is temporarily unreachable.</exception>
     /// <exception cref="EngineFailedException">The engine cannot be used.</exception>
     Task<IReadOnlyList<RegisteredMember>> List();
 
     /// <summary>
-    /// Makes a starting process the member with its name, which ends any other process of that name. Under a new name, the process becomes the member
-    /// that was added with one of its peer URLs, or else a new member.
+    /// Publishes a starting process's silo, client URLs and version. The engine decides which member the process is. The cluster version rises if this was
+    /// the last member that did not support the next one.
     /// </summary>
     /// <returns>The member, with its existing ID or a new one.</returns>
     Task<RegisteredMember> Join(RegisteredMember member);
@@ -31,10 +34,4 @@ public interface IMemberRegistry
     /// <summary>Removes a member, which cannot append afterwards.</summary>
     /// <exception cref="Mvcc.Errors.EtcdException">There is no such member, or no started member that can become the leader would remain.</exception>
     Task<RegisteredMember> Remove(ulong id);
-
-    /// <summary>Publishes the hexadecimal SHA-256 hash of a member's self-signed certificate.</summary>
-    Task RegisterCertificate(string name, string sha256);
-
-    /// <summary>Returns the hashes of the members' self-signed certificates.</summary>
-    Task<IReadOnlySet<string>> ListCertificates();
 }

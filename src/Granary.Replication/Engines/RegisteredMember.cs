@@ -9,4 +9,11 @@ namespace Granary.Replication.Engines;
 /// <param name="Process">A human-readable description of the process that was last started under the name.</param>
 /// <param name="IsLearner">Whether it is a learner, which follows but never becomes the leader.</param>
 public sealed record RegisteredMember(
-    ulong Id, string Name, IReadOnlyList<string> PeerUrls, IReadOnlyList<string> ClientUrls, string Silo, string Process, bool IsLearner);
+    ulong Id, string Name, IReadOnlyList<string> PeerUrls, IReadOnlyList<string> ClientUrls, string Silo, string Process, bool IsLearner)
+{
+    /// <summary>The version of Granary that was last started as this member; empty if it is unknown.</summary>
+    public string Release { get; init; } = "";
+
+    /// <summary>The highest <see cref="ClusterVersion"/> that this release supports; 0 before the first start.</summary>
+    public int MaxVersion { get; init; }
+}

@@ -41,7 +41,7 @@ public sealed partial class RoleLoop : IDisposable
     public RoleLoop(IClusterEngine engine, Replica replica, ClusterTimes times, CommitLogOptions logOptions, ILoggerFactory loggers)
     {
         _replica = replica;
-        _logOptions = logOptions;
+        _logOptions = logOptions with { ClusterVersion = () => engine.Members.Version };
         _loggers = loggers;
         _follower = new Follower(replica, loggers.CreateLogger<Follower>(), _stopping.Token);
         _engine = engine.Attach(replica, _follower, _known);

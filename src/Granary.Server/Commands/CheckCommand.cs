@@ -50,7 +50,8 @@ internal static class CheckCommand
             await Console.Error.WriteLineAsync($"granary: {directory.Store}: {finding}");
         }
 
-        var log = directory.SharesLog ? null : SegmentLogCheck.Run(directory.Log, check.State.AppliedIndex, static (_, record) => LogRecord.Decode(record));
+        var journalRecords = directory.Raft.Exists ? directory.Raft.Check() : (long?)null;
+        var log = directory.SharesLog || journalRecords is not null ? null : SegmentLogCheck.Run(directory.Log, check.State.AppliedIndex, static (_, record) => LogRecord.Decode(record));
         if (check.Found > 0)
         {
             await Console.Error.WriteLineAsync(
@@ -61,6 +62,7 @@ internal static class CheckCommand
         Console.WriteLine($"{directory.Path} is consistent at revision {check.State.Revision}");
         Console.WriteLine(
             directory.SharesLog ? "log: in PostgreSQL, not checked"
+            : journalRecords is not null ? $"log: a Raft journal with {journalRecords} records"
             : log is null ? "log: none yet"
             : $"log: records {log.FirstIndex} to {log.LastIndex}, {log.Replayed} of them not yet applied to the store");
         Console.WriteLine(

@@ -22,26 +22,31 @@ internal static class MembersStatus
         }
 
         var rows = await Task.WhenAll(members.OrderBy(static member => member.Name, StringComparer.Ordinal).Select(member => Fetch(member, optionsFor, cancellationToken)));
-        var newest = rows.Max(static row => (long)(row.Status?.RaftAppliedIndex ?? 0));
-        var table = new Table().Border(TableBorder.Rounded).AddColumns("member", "name", "endpoint", "role", "term", "index", "lag", "revision", "health");
-        foreach (var (member, url, status, error) in rows)
+        var newest = rows.Max(static row => (long)(row.Report?.Status.RaftAppliedIndex ?? 0));
+        var table = new Table().Border(TableBorder.Rounded).AddColumns("member", "name", "endpoint", "role", "term", "index", "lag", "revision", "version", "health");
+        foreach (var (member, url, report, error) in rows)
         {
+            var status = report?.Status;
             table.AddRow(
                 new Text(member.ID.ToString("x", CultureInfo.InvariantCulture)),
                 new Text(member.Name),
                 new Text(url),
-                new Text(status is null ? "" : status.Leader == member.ID ? "leader" : member.IsLearner ? "learner" : "follower"),
+                new Text(IsWitness(member) ? "witness" : status is null ? "" : status.Leader == member.ID ? "leader" : member.IsLearner ? "learner" : "follower"),
                 new Text(status?.RaftTerm.ToString(CultureInfo.InvariantCulture) ?? ""),
                 new Text(status?.RaftAppliedIndex.ToString(CultureInfo.InvariantCulture) ?? ""),
                 new Text(status is null ? "" : (newest - (long)status.RaftAppliedIndex).ToString(CultureInfo.InvariantCulture)),
                 new Text(status?.Header.Revision.ToString("N0", CultureInfo.InvariantCulture) ?? ""),
-                new Markup(error is null ? "[green]healthy[/]" : $"[red]{Markup.Escape(error)}[/]"));
+                new Text(report?.GranaryVersion ?? ""),
+                new Markup(IsWitness(member) ? "[grey]not checked[/]" : error is null ? "[green]healthy[/]" : $"[red]{Markup.Escape(error)}[/]"));
         }
 
         return table;
     }
 
-    private static async Task<(Protos.Member Member, string Url, StatusResponse? Status, string? Error)> Fetch(
+    // A member gets its name when it starts, and only a witness has no client URLs then.
+    private static bool IsWitness(Protos.Member member) => member is { Name.Length: > 0, ClientURLs.Count: 0 };
+
+    private static async Task<(Protos.Member Member, string Url, StatusReport? Report, string? Error)> Fetch(
         Protos.Member member, Func<string, EndpointOptions> optionsFor, CancellationToken cancellationToken)
     {
         if (member.ClientURLs is not [var url, ..])
@@ -54,8 +59,8 @@ internal static class MembersStatus
         try
         {
             using var one = RemoteServer.Open(optionsFor(url));
-            var status = await one.Calls.Ask(UnaryMethods.Status, new StatusRequest(), timeout.Token);
-            return (member, url, status, status.Errors.Count == 0 ? null : string.Join(", ", status.Errors.Select(static text => text.Trim())));
+            var report = await StatusReport.Of(one, timeout.Token);
+            return (member, url, report, report.IsHealthy ? null : string.Join(", ", report.Status.Errors.Select(static text => text.Trim())));
         }
         catch (Exception exception) when (exception is GranaryException or OperationCanceledException)
         {

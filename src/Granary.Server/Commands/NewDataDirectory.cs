@@ -54,9 +54,9 @@ internal sealed class NewDataDirectory : IDisposable
         }
 
         var hadRemains = Directory.Exists(unfinished.Store) || File.Exists(unfinished.Download);
-        if (Directory.Exists(unfinished.Store))
+        foreach (var remains in ((string[])[unfinished.Store, unfinished.Raft.Path]).Where(Directory.Exists))
         {
-            Directory.Delete(unfinished.Store, recursive: true);
+            Directory.Delete(remains, recursive: true);
         }
 
         File.Delete(unfinished.Download);

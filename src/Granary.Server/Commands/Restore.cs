@@ -1,4 +1,6 @@
+using Granary.Hosting.Configuration;
 using Granary.Hosting.Data;
+using Granary.Replication.Raft.Startup;
 using Granary.Storage.Snapshots;
 using Granary.Storage.Stores.Rocks;
 
@@ -14,6 +16,9 @@ internal sealed record Restore(string File, bool SkipHashCheck, bool AuthDisable
     // A large memtable, because a restore writes in bulk and has no concurrent readers.
     private const long MemtableBytes = 128 << 20;
 
+    /// <summary>The settings of the Raft member that the directory is for; null for a single server.</summary>
+    public ServerOptions? Founder { get; init; }
+
     /// <exception cref="SnapshotRefusedException">The file may not be restored as it is.</exception>
     public RestoredCounts Into(DataDirectory directory, IWorkProgress progress, CancellationToken cancellationToken)
     {
@@ -24,7 +29,13 @@ internal sealed record Restore(string File, bool SkipHashCheck, bool AuthDisable
 
         using var snapshot = SnapshotFile.Open(File);
         using var store = new RocksStore(StoreOptions(directory));
-        return SnapshotLoad.Run(snapshot, store, BumpRevision, AuthDisabled, progress.Begin("loading", snapshot.SizeBytes), cancellationToken);
+        var restored = SnapshotLoad.Run(snapshot, store, BumpRevision, AuthDisabled, progress.Begin("loading", snapshot.SizeBytes), cancellationToken);
+        if (Founder is not null)
+        {
+            Founding.Found(RaftSettings.ForEngine(Founder, directory.Raft, tls: null), store).GetAwaiter().GetResult();
+        }
+
+        return restored;
     }
 
     /// <summary>The options for a store that is being filled.</summary>

@@ -37,8 +37,8 @@ internal static class SnapshotRestoreCommand
                     parsed.GetValue(mark) ? "--bump-revision is required with --mark-compacted" : "--mark-compacted is required with --bump-revision");
             }
 
-            var serving = member.Check(parsed);
-            var restore = new Restore(path, parsed.GetValue(skipHash), parsed.GetValue(authDisabled), parsed.GetValue(bump));
+            var (serving, founder) = member.Check(parsed);
+            var restore = new Restore(path, parsed.GetValue(skipHash), parsed.GetValue(authDisabled), parsed.GetValue(bump)) { Founder = founder };
             using var made = NewDataDirectory.Begin(target);
             made.ReportRemains();
             var restored = await ConsoleProgress.Run(progress => Task.Run(() => restore.Into(made.Unfinished, progress, cancellationToken), cancellationToken));

@@ -1,6 +1,5 @@
 using System.CommandLine;
 using Google.Protobuf;
-using Granary.Api;
 using Granary.Client;
 using Granary.Client.Connections;
 using Granary.Hosting.Configuration;
@@ -138,22 +137,14 @@ internal static class StatusCommand
     {
         try
         {
-            var (status, version) = await server.Calls.Invoke(StatusWithVersion, cancellationToken);
-            await ProbeRead(server, status, cancellationToken);
-            return new StatusReport(server.Address, status, version);
+            var report = await StatusReport.Of(server, cancellationToken);
+            await ProbeRead(server, report.Status, cancellationToken);
+            return report;
         }
         catch (GranaryException exception) when (exception.Message == EtcdError.UserEmpty.Text)
         {
             return null;
         }
-    }
-
-    // Granary returns its own version in a trailer if the request has the same header.
-    private static async Task<(StatusResponse Status, string? Version)> StatusWithVersion(CallInvoker invoker, CallOptions options)
-    {
-        options.Headers!.Add(ProductVersion.MetadataKey, ProductVersion.Granary);
-        using var call = new Maintenance.MaintenanceClient(invoker).StatusAsync(new StatusRequest(), options);
-        return (await call.ResponseAsync, call.GetTrailers().GetValue(ProductVersion.MetadataKey));
     }
 
     // Without a user, only the gRPC health check is available.

@@ -1,5 +1,6 @@
 using System.Globalization;
 using System.Text.Json.Nodes;
+using Granary.Api;
 using Granary.Protos;
 using Spectre.Console;
 
@@ -9,9 +10,23 @@ namespace Granary.Server.Commands;
 /// <param name="Address">The server's URL.</param>
 /// <param name="Status">Its response.</param>
 /// <param name="GranaryVersion">Its Granary version; null for etcd and for a release that does not report it.</param>
-internal sealed record StatusReport(string Address, StatusResponse Status, string? GranaryVersion)
+/// <param name="ClusterVersion">The version that all its members support; null in the same cases.</param>
+internal sealed record StatusReport(string Address, StatusResponse Status, string? GranaryVersion, int? ClusterVersion)
 {
     public bool IsHealthy => Status.Errors.Count == 0;
+
+    /// <summary>Asks a server. Granary returns its versions in trailers if the request has a header for that.</summary>
+    public static Task<StatusReport> Of(RemoteServer server, CancellationToken cancellationToken) => server.Calls.Invoke(
+        async (invoker, options) =>
+        {
+            options.Headers!.Add(ProductVersion.MetadataKey, ProductVersion.Granary);
+            using var call = new Maintenance.MaintenanceClient(invoker).StatusAsync(new StatusRequest(), options);
+            var status = await call.ResponseAsync;
+            var trailers = call.GetTrailers();
+            var isKnown = int.TryParse(trailers.GetValue(ProductVersion.ClusterMetadataKey), CultureInfo.InvariantCulture, out var cluster);
+            return new StatusReport(server.Address, status, trailers.GetValue(ProductVersion.MetadataKey), isKnown ? cluster : null);
+        },
+        cancellationToken);
 
     /// <summary>Returns the JSON for a server whose details are unavailable.</summary>
     public static string BriefJson(string endpoint, string? error) => new JsonObject
@@ -33,6 +48,11 @@ internal sealed record StatusReport(string Address, StatusResponse Status, strin
             Row("Granary version", new Text(GranaryVersion));
         }
 
+        if (ClusterVersion is { } cluster)
+        {
+            Row("cluster version", new Text(cluster.ToString(CultureInfo.InvariantCulture)));
+        }
+
         Row("etcd version", new Text($"{Status.Version} (storage {Status.StorageVersion})"));
         Row("revision", new Text(Status.Header.Revision.ToString("N0", CultureInfo.InvariantCulture)));
         Row("term, index", new Text($"{Status.RaftTerm}, {Status.RaftAppliedIndex}"));
@@ -52,6 +72,7 @@ internal sealed record StatusReport(string Address, StatusResponse Status, strin
         ["clusterId"] = Hex(Status.Header.ClusterId),
         ["version"] = Status.Version,
         ["granaryVersion"] = GranaryVersion,
+        ["clusterVersion"] = ClusterVersion,
         ["storageVersion"] = Status.StorageVersion,
         ["revision"] = Status.Header.Revision,
         ["term"] = Status.RaftTerm,

@@ -19,6 +19,9 @@ public abstract record LogRecord
         Auth = 6,
     }
 
+    /// <summary>The first cluster version whose members can all apply this record. The leader rejects it in an earlier one.</summary>
+    public virtual int MinClusterVersion => 1;
+
     /// <exception cref="InvalidDataException">The bytes are not a valid record.</exception>
     public static LogRecord Decode(ReadOnlySpan<byte> bytes)
     {

@@ -1,3 +1,4 @@
+using System.IO.Hashing;
 using Granary.Storage.Replicas;
 using Granary.Storage.Stores;
 using ZstdSharp;
@@ -59,6 +60,25 @@ public static class ReplicaCopy
         }
 
         yield return compressor.Wrap(chunk.Written).ToArray();
+    }
+
+    /// <summary>A hash of a store's whole content; 0 if it has none. Stores that were restored from the same snapshot have the same one.</summary>
+    public static ulong Fingerprint(IStore store)
+    {
+        using var snapshot = store.Snapshot();
+        var (hash, entry, isEmpty) = (new XxHash3(), new ByteWriter(), true);
+        foreach (var family in Families.All)
+        {
+            using var cursor = snapshot.ScanOnce(family);
+            for (; cursor.MoveNext(); isEmpty = false)
+            {
+                entry.Clear();
+                Add(entry, family, cursor);
+                hash.Append(entry.Written);
+            }
+        }
+
+        return isEmpty ? 0 : hash.GetCurrentHashAsUInt64() | 1;
     }
 
     /// <summary>Replaces the whole content of a store with that of the chunks. With no chunks, the store becomes empty.</summary>

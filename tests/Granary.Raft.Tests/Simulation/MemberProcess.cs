@@ -39,14 +39,15 @@ internal sealed class MemberProcess(SimulatedCluster cluster, SimulatedMember me
     {
         lock (_gate)
         {
-            return Log.Trim(member.CheckpointIndex = _applied);
+            return Log.Trim(Math.Min(member.CheckpointIndex = _applied, Log.CommitIndex));
         }
     }
 
     public Task<RaftResponse> Send(ulong to, RaftRequest request, CancellationToken cancellationToken) => cluster.Network.Send(this, to, request, cancellationToken);
 
-    public bool HasOrFetches(long index, ulong source)
+    public bool HasOrFetches(LogBase snapshot, ulong source)
     {
+        var index = snapshot.Index;
         lock (_gate)
         {
             _fetching = member.CheckpointIndex < index && _fetching.IsCompleted ? Task.Run(() => Fetch(source)) : _fetching;

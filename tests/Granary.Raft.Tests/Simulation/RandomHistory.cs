@@ -70,7 +70,7 @@ internal sealed class RandomHistory(int seed) : IAsyncDisposable
     {
         var (any, other) = (AnyMember(), AnyMember());
         var victim = _random.Next(2) == 0 ? Cluster.Leader?.Id ?? any : any;
-        switch (_random.Next(20))
+        switch (_random.Next(22))
         {
             case 0 or 1:
                 await Cluster.Crash(victim);
@@ -103,6 +103,9 @@ internal sealed class RandomHistory(int seed) : IAsyncDisposable
                 break;
             case 12 or 13 or 14 or 15:
                 _background.Add(Quietly(ChangeVoter(victim)));
+                break;
+            case 16 or 17:
+                _background.Add(Cluster.Leader?.Term?.Resign(other) ?? Task.CompletedTask);
                 break;
             default:
                 Heal();

@@ -1,0 +1,39 @@
+using Granary.Api.Calls;
+using Granary.Api.Services;
+using Granary.Hosting.Configuration;
+using Granary.Hosting.Data;
+using Granary.Replication.Engines;
+using Grpc.Core;
+using Microsoft.Extensions.Logging.Abstractions;
+
+namespace Granary.Hosting.Membership;
+
+/// <summary>Restarts a single server on the Raft engine. It first checks what that start needs, because the change cannot be undone.</summary>
+/// <param name="options">The server's settings.</param>
+/// <param name="restart">Replaces the server.</param>
+/// <param name="canRestart">False if an application holds the server's services.</param>
+internal sealed class ClusterGrowth(ServerOptions options, ServerRestart restart, bool canRestart) : IClusterGrowth
+{
+    public void Grow(RegisteredMember added)
+    {
+        if (options.Engine == Engine.Memory || !canRestart)
+        {
+            throw CallErrors.Of(StatusCode.Unimplemented, "etcdserver: this server cannot take further members while it runs: start it with --engine=raft");
+        }
+
+        try
+        {
+            var member = EngineChoice.AsRaft(options);
+            PeerEndpoint.Of(member);
+            PeerEndpoint.MustBeFree(member);
+            PeerTls.Of(member, NullLoggerFactory.Instance);
+            DataDirectory.RaftIn(options.EffectiveDataDirectory).WriteAddedMember(added);
+        }
+        catch (Exception exception) when (exception is SettingsException or IOException)
+        {
+            throw CallErrors.Of(StatusCode.FailedPrecondition, $"etcdserver: this server cannot become a member of a cluster: {exception.Message}");
+        }
+
+        restart.Request("a member was added, so this server changes to the Raft engine");
+    }
+}

@@ -1,0 +1,30 @@
+using Granary.Hosting.Configuration;
+
+namespace Granary.Hosting;
+
+/// <summary>A server's request to be replaced by a new one on the same data directory. The replica, the engine and the silo's address are fixed for a server's life.</summary>
+internal sealed partial class ServerRestart(ILogger logger)
+{
+    private readonly TaskCompletionSource<string> _requested = new(TaskCreationOptions.RunContinuationsAsynchronously);
+
+    /// <summary>Completes with the reason.</summary>
+    public Task<string> Requested => _requested.Task;
+
+    public bool IsRequested => Requested.IsCompleted;
+
+    /// <summary>The settings for the next server, without those that apply once per process.</summary>
+    public static ServerOptions OptionsAfter(ServerOptions options) => options with { Advisories = [], Raft = options.Raft with { ForcesNewCluster = false } };
+
+    public void Request(string reason)
+    {
+        if (_requested.TrySetResult($"the server must be restarted: {reason}"))
+        {
+            LogRequested(logger, reason);
+        }
+    }
+
+    public void RequestWhen(Task<string> reason) => _ = reason.ContinueWith(task => Request(task.Result), TaskScheduler.Default);
+
+    [LoggerMessage(9, LogLevel.Warning, "restarting the server, which closes its client connections: {Reason}")]
+    private static partial void LogRequested(ILogger logger, string reason);
+}

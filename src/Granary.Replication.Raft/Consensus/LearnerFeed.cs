@@ -1,0 +1,41 @@
+using Granary.Replication.Raft.Storage;
+using Granary.Replication.Raft.Transport;
+
+namespace Granary.Replication.Raft.Consensus;
+
+/// <summary>Sends the leader's log to a member that is not a voter, which the library does not do. It sends only committed entries, so it affects no commit.</summary>
+public sealed class LearnerFeed
+{
+    private readonly PeerLink _link;
+    private readonly RaftLog _log;
+    private readonly RaftOptions _options;
+    private readonly long _term;
+    private long _next;
+
+    internal LearnerFeed(PeerLink link, RaftLog log, RaftOptions options, long term) => (_link, _log, _options, _term, _next) = (link, log, options, term, log.CommitIndex + 1);
+
+    /// <summary>Sends the next entries, the base or a heartbeat.</summary>
+    /// <returns>Whether there is more to send immediately.</returns>
+    /// <exception cref="Exception">The member is unavailable.</exception>
+    public async Task<bool> Send(CancellationToken cancellationToken)
+    {
+        var commit = _log.CommitIndex;
+        var previousTerm = _log.TermAt(_next - 1);
+        var slice = _log.Read(_next, commit, _options.MaxBatchBytes);
+        if (slice.Snapshot is { } snapshot)
+        {
+            var isInstalled = (await _link.Send(new RaftRequest.Snapshot(_options.MemberId, _term, snapshot), cancellationToken)).IsAccepted;
+            _next = isInstalled ? snapshot.Index + 1 : _next;
+            return isInstalled;
+        }
+
+        var response = await _link.Send(new RaftRequest.Append(_options.MemberId, _term, _next - 1, previousTerm!.Value, slice.Entries, commit), cancellationToken);
+        if (response.Term > _term)
+        {
+            return false;
+        }
+
+        _next = response.IsAccepted ? _next + slice.Entries.Count : Math.Min(_next - 1, response.LastPossibleMatch + 1);
+        return _next <= _log.CommitIndex;
+    }
+}

@@ -1,0 +1,17 @@
+using System.Runtime.CompilerServices;
+using DotNext.Diagnostics;
+using DotNext.Net.Cluster.Consensus.Raft;
+
+namespace Granary.Replication.Raft.Library;
+
+/// <summary>Two private fields of the library's node. They only decide when an election may start; the vote promise keeps the leader lease safe.</summary>
+internal static class LibraryTimers<TMember>
+    where TMember : class, IRaftClusterMember, IDisposable
+{
+    /// <summary>The follower's timeout, in milliseconds.</summary>
+    [UnsafeAccessor(UnsafeAccessorKind.Field, Name = "electionTimeout")]
+    public static extern ref int ElectionTimeout(RaftCluster<TMember> cluster);
+
+    [UnsafeAccessor(UnsafeAccessorKind.Field, Name = "lastUpdated")]
+    public static extern ref Timestamp LastLeaderContact(RaftCluster<TMember> cluster);
+}

@@ -1,0 +1,90 @@
+using System.Diagnostics;
+using Granary.Replication.Engines;
+using Granary.Replication.Raft.Wire;
+
+namespace Granary.Replication.Raft.Membership;
+
+/// <summary>Reads and changes the cluster state at the leader, without Orleans, which itself depends on that state.</summary>
+internal sealed class ClusterStateClient(RaftMember member)
+{
+    private ClusterTimes Times => member.Options.Times;
+
+    /// <summary>Returns the current state.</summary>
+    /// <exception cref="EngineUnavailableException">No leader responded in time.</exception>
+    /// <exception cref="EngineFailedException">The engine has failed.</exception>
+    public async Task<StateResult> Read(TimeSpan? timeout = null) => (await Read(Stopwatch.GetTimestamp(), timeout ?? Times.RequestTimeout)).Result;
+
+    /// <summary>Changes the state by compare-and-swap, and returns the new one.</summary>
+    /// <param name="edit">
+    /// Modifies a copy of the current state. It is called again after a conflict or an unknown outcome, so it may find that its change has been made.
+    /// </param>
+    /// <param name="timeout">How long to try.</param>
+    /// <inheritdoc cref="Read(TimeSpan?)" path="/exception"/>
+    public async Task<ClusterState> Change(Action<ClusterState, StateResult> edit, TimeSpan? timeout = null)
+    {
+        var start = Stopwatch.GetTimestamp();
+        while (true)
+        {
+            var (leader, current) = await Read(start, timeout ?? Times.RequestTimeout);
+            var next = current.Cluster.Clone();
+            edit(next, current);
+            if (next.Equals(current.Cluster))
+            {
+                return next;
+            }
+
+            next.Sequence++;
+            if (await Ask(leader, new PeerRequest { SwapState = next }) is { IsConfirmed: true })
+            {
+                return next;
+            }
+        }
+    }
+
+    /// <summary>Polls the state until it satisfies a condition.</summary>
+    /// <inheritdoc cref="Read(TimeSpan?)" path="/exception"/>
+    public async Task Until(Func<StateResult, bool> holds)
+    {
+        for (var start = Stopwatch.GetTimestamp(); !holds((await Read(start, Times.RequestTimeout)).Result);)
+        {
+            await Task.Delay(Times.HeartbeatInterval / 4);
+        }
+    }
+
+    private async Task<(ulong Leader, StateResult Result)> Read(long start, TimeSpan timeout)
+    {
+        while (true)
+        {
+            member.Outcome.ThrowIfFailed();
+            if (Stopwatch.GetElapsedTime(start) > timeout || member.Outcome.Ended.IsCancellationRequested)
+            {
+                throw new EngineUnavailableException("there is no leader, or it does not respond");
+            }
+
+            foreach (var candidate in Candidates())
+            {
+                if (await Ask(candidate, new PeerRequest { ReadState = new Empty() }) is { IsConfirmed: true } result)
+                {
+                    return (candidate, result);
+                }
+            }
+
+            await Task.Delay(Times.HeartbeatInterval / 4);
+        }
+    }
+
+    // A member to which no leader sends heartbeats, such as one that has just been added, has to ask all.
+    private IEnumerable<ulong> Candidates() =>
+        member.Leadership.Seat is not null ? [member.Id]
+        : member.News.LastRequest.IsWithin(Times.LeaseTime / 2) && member.News.Leader is { HasResigned: false } leader ? [leader.MemberId]
+        : member.View.Latest.Members.Where(other => other.Id != member.Id && !other.IsLearner).Select(static other => other.Id);
+
+    private async Task<StateResult?> Ask(ulong leader, PeerRequest request)
+    {
+        var result = leader == member.Id
+            ? await member.Leadership.Handle(request).WaitAsync(Times.RequestTimeout).ContinueWith(static task => task.IsCompletedSuccessfully ? task.Result : null, TaskScheduler.Default)
+            : (await member.Client.TryCall(leader, request, Times.LeaseTime, CancellationToken.None))?.State;
+        member.View.Learn(result?.Cluster);
+        return result;
+    }
+}

@@ -1,0 +1,55 @@
+using Granary.Replication.Engines;
+using Granary.Replication.Raft.Wire;
+using Orleans.Runtime;
+
+namespace Granary.Replication.Raft.Membership;
+
+/// <summary>Queries and edits of a <see cref="ClusterState"/>.</summary>
+internal static class ClusterStates
+{
+    public static MemberRow? Find(this ClusterState state, ulong id)
+    {
+        for (var i = 0; i < state.Members.Count; i++)
+        {
+            if (state.Members[i].Id == id)
+            {
+                return state.Members[i];
+            }
+        }
+
+        return null;
+    }
+
+    public static bool HasStarted(this MemberRow member) => member.DirectoryId != 0;
+
+    /// <summary>Removes a member for good, and declares its silos dead.</summary>
+    public static void Expel(this ClusterState state, ulong id)
+    {
+        if (state.Find(id) is { } member)
+        {
+            state.Members.Remove(member);
+            state.Removed.Add(id);
+            state.RetireSilos(silo => silo.MemberId == id);
+            state.RaiseVersion();
+        }
+    }
+
+    public static void RetireSilos(this ClusterState state, Func<SiloRow, bool> isDead)
+    {
+        foreach (var silo in state.Silos.Where(silo => silo.Status != (int)SiloStatus.Dead && isDead(silo)))
+        {
+            (silo.Status, silo.Version, silo.ChangedAt) = ((int)SiloStatus.Dead, ++state.SiloTableVersion, DateTime.UtcNow.Ticks);
+        }
+    }
+
+    public static void RaiseVersion(this ClusterState state) =>
+        state.Version = ClusterVersion.Raised(state.Version, state.Members.Select(static member => member.MaxVersion));
+
+    // As in etcd, a member has no name until it has started.
+    public static RegisteredMember AsRegistered(this MemberRow member) =>
+        new(member.Id, member.IsWitness || member.Silo.Length > 0 ? member.Name : "", member.PeerUrls, member.ClientUrls, member.Silo, member.Process, member.IsLearner)
+        {
+            Release = member.Release,
+            MaxVersion = member.MaxVersion,
+        };
+}

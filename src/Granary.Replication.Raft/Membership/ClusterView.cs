@@ -1,0 +1,56 @@
+using Granary.Replication.Raft.Records;
+using Granary.Replication.Raft.Storage;
+using Granary.Replication.Raft.Wire;
+
+namespace Granary.Replication.Raft.Membership;
+
+/// <summary>This member's copy of the cluster state. The states that it returns must not be modified. It is thread-safe.</summary>
+internal sealed class ClusterView
+{
+    private readonly Lock _gate = new();
+    private readonly RaftLog _log;
+    private readonly ClusterState _logged;
+    private ClusterState _known;
+    private long _scannedIndex;
+
+    public ClusterView(RaftLog log, ClusterState first)
+    {
+        (_log, _known) = (log, first);
+        _logged = log.Read(log.Base.Index + 1, log.LastIndex, long.MaxValue).Entries.Select(EntryPayload.StateOf).LastOrDefault(static state => state is not null) ?? first;
+    }
+
+    /// <summary>The latest state that is known to be committed. On the leader, it is the current one.</summary>
+    public ClusterState Known
+    {
+        get
+        {
+            lock (_gate)
+            {
+                for (var commit = _log.CommitIndex; _scannedIndex < commit;)
+                {
+                    var slice = _log.Read(_scannedIndex + 1, commit, long.MaxValue);
+                    _scannedIndex = slice.Snapshot?.Index ?? commit;
+                    Learn(slice.Snapshot is { } last ? EntryPayload.SummaryOf(last).Cluster : null);
+                    foreach (var entry in slice.Entries)
+                    {
+                        Learn(EntryPayload.StateOf(entry));
+                    }
+                }
+
+                return _known;
+            }
+        }
+    }
+
+    /// <summary>Also considers the log as it was at the start. A restarted member does not know what is committed, but needs the newest addresses to find out.</summary>
+    public ClusterState Latest => Known is var known && known.Sequence >= _logged.Sequence ? known : _logged;
+
+    /// <summary>Adopts a committed state if it is later than the known one.</summary>
+    public void Learn(ClusterState? state)
+    {
+        lock (_gate)
+        {
+            _known = state?.Sequence > _known.Sequence ? state : _known;
+        }
+    }
+}

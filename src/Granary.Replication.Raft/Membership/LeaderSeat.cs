@@ -1,0 +1,35 @@
+using Granary.Replication.Raft.Consensus;
+using Granary.Replication.Roles;
+
+namespace Granary.Replication.Raft.Membership;
+
+/// <summary>A term that this member has won. It serves clients only if its role loop claims the term; otherwise it hands leadership over.</summary>
+/// <param name="term">The term.</param>
+/// <param name="startIndex">An entry of the term that precedes all its records.</param>
+internal sealed class LeaderSeat(RaftTerm term, long startIndex)
+{
+    private readonly long _wonAt = BootClock.Instance.GetTimestamp();
+    private int _state;
+
+    private enum State
+    {
+        Free,
+        Claimed,
+        Released,
+    }
+
+    public RaftTerm Term => term;
+
+    public long StartIndex => startIndex;
+
+    public TimeSpan Age => BootClock.Instance.GetElapsedTime(_wonAt);
+
+    public bool IsFree => Volatile.Read(ref _state) == (int)State.Free;
+
+    public bool IsReleased => Volatile.Read(ref _state) == (int)State.Released;
+
+    /// <summary>A term can be claimed only once, because its number names the leader's grains.</summary>
+    public bool TryClaim() => Interlocked.CompareExchange(ref _state, (int)State.Claimed, (int)State.Free) == (int)State.Free;
+
+    public void Release() => Volatile.Write(ref _state, (int)State.Released);
+}

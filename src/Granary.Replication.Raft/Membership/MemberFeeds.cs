@@ -1,0 +1,60 @@
+using Granary.Replication.Raft.Consensus;
+using Granary.Replication.Raft.Network;
+
+namespace Granary.Replication.Raft.Membership;
+
+/// <summary>What a leader sends beyond the library's replication: the log to members that are not voters, and each publication to those that are.</summary>
+internal sealed class MemberFeeds(RaftMember member, RaftTerm term, CancellationToken over) : IAsyncDisposable
+{
+    private readonly Dictionary<ulong, Task> _feeds = [];
+
+    /// <summary>Starts the feeds of new members, and publishes how far all members have the log.</summary>
+    public void Update()
+    {
+        var replicated = member.Log.CommitIndex;
+        foreach (var row in member.View.Known.Members.Where(row => row.Id != member.Id && (row.HasStarted() || member.Log.Voters.Ids.Contains(row.Id))))
+        {
+            replicated = row.IsWitness ? replicated : Math.Min(replicated, term.MatchOf(row.Id));
+            if (!_feeds.ContainsKey(row.Id))
+            {
+                _feeds[row.Id] = member.Outcome.Run(_ => Feed(row.Id));
+            }
+        }
+
+        member.News.Publish(0, 0, replicated);
+    }
+
+    public async ValueTask DisposeAsync() => await Task.WhenAll(_feeds.Values);
+
+    private async Task Feed(ulong id)
+    {
+        var times = member.Options.Times;
+        var learner = term.FeedOf(id);
+        while (!over.IsCancellationRequested && member.View.Known.Find(id) is not null)
+        {
+            var published = member.News.NextPublication;
+            try
+            {
+                if (member.Log.Voters.Ids.Contains(id))
+                {
+                    await (term.IsActive(id) ? member.Transport.Announce(id, times.LeaseTime, over) : Task.CompletedTask);
+                }
+                else if (await learner.Send(over))
+                {
+                    continue;
+                }
+                else if (term.MatchOf(id) < member.Log.Base.Index)
+                {
+                    // The member is fetching a snapshot, and needs only heartbeats.
+                    published = Task.Delay(times.HeartbeatInterval, over);
+                }
+            }
+            catch (Exception exception) when (PeerConnection.IsFailure(exception))
+            {
+                published = Task.Delay(times.HeartbeatInterval, over);
+            }
+
+            await published.WaitAsync(times.HeartbeatInterval, over).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        }
+    }
+}

@@ -1,0 +1,35 @@
+using Granary.Mvcc.Errors;
+using Granary.Replication.Raft.Wire;
+
+namespace Granary.Replication.Raft.Membership;
+
+/// <summary>The checks of <c>--strict-reconfig-check</c>, with etcd's errors. Each returns null if the change is allowed.</summary>
+internal static class QuorumChecks
+{
+    /// <summary>As in etcd, a member that was added to vote counts although it has not started.</summary>
+    public static EtcdError? OfAdding(StateResult current, bool isLearner)
+    {
+        var voting = current.Cluster.Members.Where(static row => row is { IsLearner: false, IsLeaving: false }).ToList();
+        return !isLearner && voting.Count > 1 && voting.Count(ClusterStates.HasStarted) < Quorum(voting.Count + 1) ? EtcdError.NotEnoughStartedMembers
+            : voting.TrueForAll(row => current.Active.Contains(row.Id)) ? null
+            : EtcdError.Unhealthy;
+    }
+
+    /// <summary>Even without the strict checks, a voter with a replica must remain.</summary>
+    public static EtcdError? OfRemoving(StateResult current, MemberRow leaving, bool isStrict)
+    {
+        if (leaving.IsLearner)
+        {
+            return null;
+        }
+
+        var remaining = current.Cluster.Members.Where(row => row is { IsLearner: false, IsLeaving: false } && row.Id != leaving.Id).ToList();
+        return !remaining.Exists(row => row.HasStarted() && !row.IsWitness && current.Voters.Contains(row.Id)) ? EtcdError.NotEnoughStartedMembers
+            : !isStrict ? null
+            : remaining.Count(ClusterStates.HasStarted) < Quorum(remaining.Count) ? EtcdError.NotEnoughStartedMembers
+            : current.Active.Contains(leaving.Id) && remaining.Count(row => current.Active.Contains(row.Id)) < Quorum(remaining.Count) ? EtcdError.Unhealthy
+            : null;
+    }
+
+    private static int Quorum(int voters) => (voters / 2) + 1;
+}

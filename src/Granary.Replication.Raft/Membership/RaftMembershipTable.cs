@@ -1,0 +1,153 @@
+using System.Diagnostics;
+using System.Globalization;
+using Granary.Replication.Engines;
+using Granary.Replication.Raft.Wire;
+using Microsoft.Extensions.Hosting;
+using Microsoft.Extensions.Options;
+using Orleans.Configuration;
+using Orleans.Runtime;
+
+namespace Granary.Replication.Raft.Membership;
+
+/// <summary>Orleans' membership table, as a part of the cluster state. As the contract requires, a row changes only together with the table version.</summary>
+/// <remarks>
+/// Silos write no heartbeats, which would be log entries. Orleans uses them to skip dead silos when it joins; here a joining silo asks the members instead.
+/// </remarks>
+internal sealed class RaftMembershipTable : IMembershipTable
+{
+    private readonly RaftMember _member;
+    private readonly string _silo;
+    private readonly CancellationToken _stopping;
+    private volatile bool _hasFailedWhileStopping;
+
+    public RaftMembershipTable(RaftMember member, ILocalSiloDetails silo, IOptions<ClusterMembershipOptions> options, IHostApplicationLifetime lifetime)
+    {
+        (_member, _stopping) = (member, lifetime.ApplicationStopping);
+        member.Silo = _silo = silo.SiloAddress.ToParsableString();
+
+        // Orleans retries each status update of a stopping silo for as long as it would retry a join, and ignores the host's shutdown timeout.
+        _stopping.Register(() => options.Value.MaxJoinAttemptTime = TimeSpan.FromMilliseconds(100));
+    }
+
+    public Task InitializeMembershipTable(bool tryInitTableVersion) => InitializeMembershipTableAsync(tryInitTableVersion, CancellationToken.None);
+
+    public async Task InitializeMembershipTableAsync(bool tryInitTableVersion, CancellationToken cancellationToken)
+    {
+        while (true)
+        {
+            try
+            {
+                await RetireDeadSilos(cancellationToken);
+                return;
+            }
+            catch (EngineUnavailableException)
+            {
+                cancellationToken.ThrowIfCancellationRequested();
+            }
+        }
+    }
+
+    public Task DeleteMembershipTableEntries(string clusterId) => Run(timeout => _member.State.Change(static (next, _) => next.Silos.Clear(), timeout));
+
+    public Task CleanupDefunctSiloEntries(DateTimeOffset beforeDate) => Run(timeout => _member.State.Change(
+        (next, _) => next.Silos.Where(row => row.Status == (int)SiloStatus.Dead && row.ChangedAt < beforeDate.UtcTicks).ToList().ForEach(row => next.Silos.Remove(row)), timeout));
+
+    public Task<MembershipTableData> ReadRow(SiloAddress key) => Read(row => row.Address == key.ToParsableString());
+
+    public Task<MembershipTableData> ReadAll() => Read(static _ => true);
+
+    public Task<bool> InsertRow(MembershipEntry entry, TableVersion tableVersion) => Write(entry, etag: null, tableVersion);
+
+    public Task<bool> UpdateRow(MembershipEntry entry, string etag, TableVersion tableVersion) => Write(entry, etag, tableVersion);
+
+    public Task UpdateIAmAlive(MembershipEntry entry) => Task.CompletedTask;
+
+    private static string Etag(int version) => version.ToString(CultureInfo.InvariantCulture);
+
+    private static MembershipEntry Decode(SiloRow row) => new()
+    {
+        SiloAddress = SiloAddress.FromParsableString(row.Address),
+        Status = (SiloStatus)row.Status,
+        HostName = row.HostName,
+        SiloName = row.SiloName,
+        RoleName = row.RoleName,
+        ProxyPort = row.ProxyPort,
+        StartTime = new DateTime(row.StartedAt, DateTimeKind.Utc),
+        IAmAliveTime = row.Status == (int)SiloStatus.Dead ? new DateTime(row.ChangedAt, DateTimeKind.Utc) : DateTime.UtcNow,
+        SuspectTimes = [.. row.Suspicions.Select(static one => Tuple.Create(SiloAddress.FromParsableString(one.By), new DateTime(one.At, DateTimeKind.Utc)))],
+    };
+
+    private static void Encode(MembershipEntry entry, SiloRow row)
+    {
+        (row.Status, row.ProxyPort, row.StartedAt, row.ChangedAt) = ((int)entry.Status, entry.ProxyPort, entry.StartTime.Ticks, DateTime.UtcNow.Ticks);
+        (row.HostName, row.SiloName, row.RoleName) = (entry.HostName ?? "", entry.SiloName ?? "", entry.RoleName ?? "");
+        row.Suspicions.Clear();
+        row.Suspicions.Add(entry.SuspectTimes?.Select(static one => new SiloRow.Types.Suspicion { By = one.Item1.ToParsableString(), At = one.Item2.Ticks }) ?? []);
+    }
+
+    private async Task<MembershipTableData> Read(Func<SiloRow, bool> isWanted)
+    {
+        var state = (await Run(_member.State.Read)).Cluster;
+        return new MembershipTableData(
+            [.. state.Silos.Where(isWanted).Select(static row => Tuple.Create(Decode(row), Etag(row.Version)))], new TableVersion(state.SiloTableVersion, Etag(state.SiloTableVersion)));
+    }
+
+    // After an unknown outcome this may report a conflict with its own write. Orleans then reads the table again.
+    private async Task<bool> Write(MembershipEntry entry, string? etag, TableVersion version)
+    {
+        var address = entry.SiloAddress.ToParsableString();
+        var isWritten = false;
+        await Run(timeout => _member.State.Change(
+            (next, _) =>
+            {
+                var row = next.Silos.FirstOrDefault(row => row.Address == address);
+                isWritten = Etag(next.SiloTableVersion) == version.VersionEtag && (row is null ? null : Etag(row.Version)) == etag;
+                if (isWritten)
+                {
+                    if (row is null)
+                    {
+                        next.Silos.Add(row = new SiloRow { Address = address, MemberId = _member.Id });
+                    }
+
+                    Encode(entry, row);
+                    row.Version = next.SiloTableVersion = version.Version;
+                }
+            },
+            timeout));
+        return isWritten;
+    }
+
+    /// <summary>A stopping server waits briefly for a leader, and not at all after one failure: the other silos will detect its exit.</summary>
+    private async Task<T> Run<T>(Func<TimeSpan?, Task<T>> work)
+    {
+        var isStopping = _stopping.IsCancellationRequested;
+        try
+        {
+            return await work(!isStopping ? null : _hasFailedWhileStopping ? TimeSpan.Zero : TimeSpan.FromSeconds(1));
+        }
+        catch (EngineUnavailableException) when (isStopping)
+        {
+            _hasFailedWhileStopping = true;
+            throw;
+        }
+    }
+
+    // A joining silo must reach every active one, and Orleans takes many seconds to evict a dead one. A silo is certainly dead if its member now has another.
+    // If its member responds neither to this one nor to the leader, it is at worst cut off, and starts a new silo when it returns.
+    private async Task RetireDeadSilos(CancellationToken cancellationToken)
+    {
+        var times = _member.Options.Times;
+        for (var start = Stopwatch.GetTimestamp(); ; await Task.Delay(times.HeartbeatInterval, cancellationToken))
+        {
+            var current = await _member.State.Read();
+            var silos = await Task.WhenAll(current.Cluster.Silos.Where(row => row.Status != (int)SiloStatus.Dead && row.Address != _silo).Select(async row =>
+                (row.Address, row.MemberId, Running: row.MemberId == _member.Id ? _silo : (await _member.Client.StatusOf(row.MemberId, cancellationToken))?.Silo)));
+            var dead = silos.Where(silo => silo.Running is null ? !current.Active.Contains(silo.MemberId) : silo.Running != silo.Address).Select(static silo => silo.Address).ToHashSet();
+            await _member.State.Change((next, _) => next.RetireSilos(row => dead.Contains(row.Address)));
+            if (silos.All(silo => silo.Running is not null || dead.Contains(silo.Address)) || Stopwatch.GetElapsedTime(start) > 2 * times.LeaseTime)
+            {
+                return;
+            }
+        }
+    }
+}

@@ -1,0 +1,15 @@
+using System.Net;
+
+namespace Granary.Replication.Raft.Network;
+
+/// <summary>Performs the TLS handshake of a connection between members. The returned stream owns the given one.</summary>
+public interface IPeerSecurity
+{
+    Task<Stream> Accept(Stream connection, IPEndPoint remote, CancellationToken cancellationToken);
+
+    /// <param name="connection">The connection.</param>
+    /// <param name="remote">The address that was connected to.</param>
+    /// <param name="host">The host of the member's peer URL, which its certificate must name.</param>
+    /// <param name="cancellationToken">A token that cancels the handshake.</param>
+    Task<Stream> Connect(Stream connection, IPEndPoint remote, string host, CancellationToken cancellationToken);
+}

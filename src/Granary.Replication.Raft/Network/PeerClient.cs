@@ -1,0 +1,169 @@
+using System.Collections.Concurrent;
+using Granary.Replication.Raft.Wire;
+using Microsoft.Extensions.Logging;
+
+namespace Granary.Replication.Raft.Network;
+
+/// <summary>Sends requests to other members. Concurrent requests use separate connections, so a snapshot never delays a heartbeat.</summary>
+internal sealed partial class PeerClient(PeerGate gate, RaftEngineOptions options, ILogger logger) : IDisposable
+{
+    private const int MaxIdleConnections = 4;
+
+    private readonly ConcurrentDictionary<ulong, Pool> _pools = new();
+    private volatile bool _isDisposed;
+
+    /// <summary>Sends a request, and returns its response; null for a request without a body. A canceled call closes its connection.</summary>
+    /// <exception cref="Exception">One of <see cref="PeerConnection.IsFailure"/>.</exception>
+    public async Task<PeerResponse?> Call(ulong member, PeerRequest request, CancellationToken cancellationToken)
+    {
+        var pool = _pools.GetOrAdd(member, static _ => new Pool());
+        var connection = pool.Take() ?? await Connect(member, pool, cancellationToken);
+        try
+        {
+            await connection.Send(request, cancellationToken);
+            var response = request.BodyCase == PeerRequest.BodyOneofCase.None ? null : await connection.Receive(PeerResponse.Parser, cancellationToken);
+            if (response is { Refusal: not Refusal.None })
+            {
+                throw gate.Refused(response.Refusal, connection.Remote);
+            }
+
+            pool.Idle.Push(connection);
+            if (_isDisposed || pool.Idle.Count > MaxIdleConnections)
+            {
+                pool.Take()?.Dispose();
+            }
+
+            return response;
+        }
+        catch
+        {
+            // The idle connections have probably failed in the same way, and each would cost another timeout.
+            connection.Dispose();
+            pool.Clear();
+            throw;
+        }
+    }
+
+    /// <summary>Sends a request, and returns null if the member does not respond in time.</summary>
+    public async Task<PeerResponse?> TryCall(ulong member, PeerRequest request, TimeSpan timeout, CancellationToken cancellationToken)
+    {
+        using var deadline = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
+        deadline.CancelAfter(timeout);
+        try
+        {
+            return await Call(member, request, deadline.Token);
+        }
+        catch (Exception exception) when (PeerConnection.IsFailure(exception))
+        {
+            cancellationToken.ThrowIfCancellationRequested();
+            return null;
+        }
+    }
+
+    /// <summary>Returns a member's status, or null if it does not respond within the election timeout.</summary>
+    public async Task<MemberStatus?> StatusOf(ulong member, CancellationToken cancellationToken) =>
+        (await TryCall(member, new PeerRequest { Status = new Empty() }, options.Times.LeaseTime, cancellationToken))?.Status;
+
+    public void Dispose()
+    {
+        _isDisposed = true;
+        foreach (var pool in _pools.Values)
+        {
+            pool.Clear();
+        }
+    }
+
+    private async Task<PeerConnection> Connect(ulong member, Pool pool, CancellationToken cancellationToken)
+    {
+        var urls = gate.UrlsOf(member);
+        for (var left = urls.Count; left > 0; left--)
+        {
+            // After a URL that times out, the next call starts with another one.
+            var url = urls[pool.FailedAttempts % urls.Count];
+            try
+            {
+                var connection = await Connect(member, url, cancellationToken);
+                if (Interlocked.Exchange(ref pool.LoggedFailure, null) is not null)
+                {
+                    Log.Reachable(logger, member, url);
+                }
+
+                return connection;
+            }
+            catch (Exception exception) when (PeerConnection.IsFailure(exception))
+            {
+                pool.FailedAttempts = (pool.FailedAttempts + 1) % urls.Count;
+                var reason = exception is OperationCanceledException ? "no response" : exception.GetBaseException().Message;
+                if (left == 1 || cancellationToken.IsCancellationRequested)
+                {
+                    if (!_isDisposed && Interlocked.Exchange(ref pool.LoggedFailure, reason) is var logged && logged != reason && (logged is null || exception is not OperationCanceledException))
+                    {
+                        Log.Unreachable(logger, member, url, reason);
+                    }
+
+                    throw;
+                }
+            }
+        }
+
+        throw new IOException($"The peer URL of member {member:x} is unknown.");
+    }
+
+    private async Task<PeerConnection> Connect(ulong member, string url, CancellationToken cancellationToken)
+    {
+        var connection = await PeerConnection.Connect(url, gate.NewHello(), options.Security, cancellationToken);
+        var other = connection.Remote;
+        var failure = other.Refusal != Refusal.None ? gate.Refused(other.Refusal, other)
+            : other.MemberId != member ? new IOException($"member {other.MemberId:x} responds there")
+            : gate.Admit(other) != Refusal.None ? new IOException("it has been removed, or has lost its data directory")
+            : null;
+        if (failure is not null)
+        {
+            connection.Dispose();
+            throw failure;
+        }
+
+        return connection;
+    }
+
+    private sealed class Pool
+    {
+        public string? LoggedFailure;
+
+        public ConcurrentStack<PeerConnection> Idle { get; } = new();
+
+        public int FailedAttempts { get; set; }
+
+        public PeerConnection? Take()
+        {
+            while (Idle.TryPop(out var connection))
+            {
+                if (!connection.IsBroken)
+                {
+                    return connection;
+                }
+
+                connection.Dispose();
+            }
+
+            return null;
+        }
+
+        public void Clear()
+        {
+            while (Idle.TryPop(out var connection))
+            {
+                connection.Dispose();
+            }
+        }
+    }
+
+    private static partial class Log
+    {
+        [LoggerMessage(1, LogLevel.Warning, "Cannot connect to member {Member:x} at {Url}: {Reason}")]
+        public static partial void Unreachable(ILogger logger, ulong member, string url, string reason);
+
+        [LoggerMessage(2, LogLevel.Information, "Connected to member {Member:x} at {Url}.")]
+        public static partial void Reachable(ILogger logger, ulong member, string url);
+    }
+}

@@ -1,0 +1,133 @@
+using System.Buffers;
+using System.Buffers.Binary;
+using System.IO.Pipelines;
+using System.Net;
+using System.Net.Sockets;
+using System.Security.Authentication;
+using Google.Protobuf;
+using Granary.Replication.Raft.Wire;
+
+namespace Granary.Replication.Raft.Network;
+
+/// <summary>A connection between two members: a preface, the TLS handshake if any, and then messages with a length. It carries one request at a time.</summary>
+internal sealed class PeerConnection : IDisposable
+{
+    private const int MaxHelloBytes = 64 << 10;
+    private const int MaxMessageBytes = 1 << 30;
+    private const int BufferBytes = 64 << 10;
+
+    private readonly Socket _socket;
+    private readonly Stream _stream;
+    private readonly PipeReader _input;
+
+    private PeerConnection(Socket socket, Stream stream) =>
+        (_socket, _stream, _input) = (socket, stream, PipeReader.Create(stream, new StreamPipeReaderOptions(bufferSize: BufferBytes, leaveOpen: true)));
+
+    /// <summary>The start of every connection. One more byte states whether TLS follows.</summary>
+    public static ReadOnlySpan<byte> Preface => "GRANARY RAFT 1"u8;
+
+    /// <summary>The other side's first message.</summary>
+    public Hello Remote { get; private set; } = null!;
+
+    /// <summary>Whether an idle connection has been closed by the other side.</summary>
+    public bool IsBroken => _socket.Poll(0, SelectMode.SelectRead);
+
+    /// <summary>Whether an exception means that the connection or the other member has failed.</summary>
+    public static bool IsFailure(Exception exception) =>
+        exception is IOException or SocketException or AuthenticationException or TimeoutException or OperationCanceledException or ObjectDisposedException;
+
+    public static async Task<PeerConnection> Connect(string url, Hello own, IPeerSecurity? security, CancellationToken cancellationToken)
+    {
+        if (!Uri.TryCreate(url, UriKind.Absolute, out var parsed) || parsed.Scheme != (security is null ? "http" : "https"))
+        {
+            throw new IOException($"the URL does not start with {(security is null ? "http" : "https")}://, as this member's does");
+        }
+
+        var socket = new Socket(SocketType.Stream, ProtocolType.Tcp) { NoDelay = true };
+        try
+        {
+            await socket.ConnectAsync(parsed.IdnHost, parsed.Port, cancellationToken);
+            Stream stream = new NetworkStream(socket, ownsSocket: true);
+            await stream.WriteAsync(PrefaceOf(security), cancellationToken);
+            var connection = new PeerConnection(socket, security is null ? stream : await security.Connect(stream, AddressOf(socket), parsed.IdnHost, cancellationToken));
+            await connection.Send(own, cancellationToken);
+            connection.Remote = await connection.Receive(Hello.Parser, MaxHelloBytes, cancellationToken);
+            return connection;
+        }
+        catch
+        {
+            socket.Dispose();
+            throw;
+        }
+    }
+
+    /// <summary>Reads the other side's hello. The caller sends its own.</summary>
+    public static async Task<PeerConnection> Accept(Socket socket, IPeerSecurity? security, CancellationToken cancellationToken)
+    {
+        Stream stream = new NetworkStream(socket, ownsSocket: true);
+        var preface = new byte[Preface.Length + 1];
+        await stream.ReadExactlyAsync(preface, cancellationToken);
+        if (!preface.AsSpan().SequenceEqual(PrefaceOf(security)))
+        {
+            throw new IOException("the other side uses another protocol, or only one side uses TLS");
+        }
+
+        var connection = new PeerConnection(socket, security is null ? stream : await security.Accept(stream, AddressOf(socket), cancellationToken));
+        connection.Remote = await connection.Receive(Hello.Parser, MaxHelloBytes, cancellationToken);
+        return connection;
+    }
+
+    /// <returns>The number of bytes sent.</returns>
+    public async ValueTask<int> Send(IMessage message, CancellationToken cancellationToken)
+    {
+        var size = message.CalculateSize();
+        var frame = ArrayPool<byte>.Shared.Rent(sizeof(int) + size);
+        BinaryPrimitives.WriteInt32BigEndian(frame, size);
+        message.WriteTo(frame.AsSpan(sizeof(int), size));
+        await _stream.WriteAsync(frame.AsMemory(0, sizeof(int) + size), cancellationToken);
+        ArrayPool<byte>.Shared.Return(frame);
+        return sizeof(int) + size;
+    }
+
+    public ValueTask<T> Receive<T>(MessageParser<T> parser, CancellationToken cancellationToken)
+        where T : IMessage<T> => Receive(parser, MaxMessageBytes, cancellationToken);
+
+    public void Dispose() => _stream.Dispose();
+
+    private static byte[] PrefaceOf(IPeerSecurity? security) => [.. Preface, security is null ? (byte)0 : (byte)1];
+
+    private static IPEndPoint AddressOf(Socket socket) =>
+        (IPEndPoint)socket.RemoteEndPoint! is var remote && remote.Address.IsIPv4MappedToIPv6 ? new IPEndPoint(remote.Address.MapToIPv4(), remote.Port) : remote;
+
+    private async ValueTask<T> Receive<T>(MessageParser<T> parser, int maxBytes, CancellationToken cancellationToken)
+        where T : IMessage<T>
+    {
+        while (true)
+        {
+            var read = await _input.ReadAsync(cancellationToken);
+            var reader = new SequenceReader<byte>(read.Buffer);
+            if (reader.TryReadBigEndian(out int size))
+            {
+                if (size < 0 || size > maxBytes)
+                {
+                    throw new IOException("the other side is not a Granary member");
+                }
+
+                if (read.Buffer.Length >= sizeof(int) + size)
+                {
+                    var body = read.Buffer.Slice(sizeof(int), size);
+                    var message = parser.ParseFrom(body);
+                    _input.AdvanceTo(body.End);
+                    return message;
+                }
+            }
+
+            if (read.IsCompleted)
+            {
+                throw new EndOfStreamException(Remote is null ? "the connection was closed before the first response: compare the peer TLS settings" : "the connection was closed");
+            }
+
+            _input.AdvanceTo(read.Buffer.Start, read.Buffer.End);
+        }
+    }
+}

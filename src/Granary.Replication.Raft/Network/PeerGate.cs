@@ -1,0 +1,67 @@
+using System.Collections.Concurrent;
+using Granary.Replication.Raft.Membership;
+using Granary.Replication.Raft.Wire;
+
+namespace Granary.Replication.Raft.Network;
+
+/// <summary>Decides with which processes this member communicates, and remembers what they have stated about themselves.</summary>
+internal sealed class PeerGate(RaftEngineOptions options, Identity identity, ClusterView view, EngineOutcome outcome)
+{
+    private readonly ConcurrentDictionary<ulong, Hello> _hellos = new();
+
+    public Hello NewHello(Refusal refusal = Refusal.None) => new()
+    {
+        ClusterId = identity.Cluster.ClusterId,
+        MemberId = identity.MemberId,
+        DirectoryId = identity.DirectoryId,
+        PeerUrls = { options.PeerUrls },
+        ElectionTimeoutMilliseconds = (long)options.Times.LeaseTime.TotalMilliseconds,
+        Refusal = refusal,
+    };
+
+    public TimeSpan ShortestElectionTimeout() => _hellos.Values.Select(static hello => TimeSpan.FromMilliseconds(hello.ElectionTimeoutMilliseconds)).Append(options.Times.LeaseTime).Min();
+
+    /// <summary>The URLs to try for a member. Those that it has stated itself cover a member that this one's log does not have yet.</summary>
+    public IReadOnlyList<string> UrlsOf(ulong member) => [.. (view.Latest.Find(member)?.PeerUrls ?? []).Union(_hellos.GetValueOrDefault(member)?.PeerUrls ?? [])];
+
+    /// <summary>Checks the other side of a new connection.</summary>
+    public Refusal Admit(Hello other)
+    {
+        var refusal = Check(other);
+        if (refusal == Refusal.None)
+        {
+            _hellos[other.MemberId] = other;
+        }
+
+        return refusal;
+    }
+
+    /// <summary>A member with another data directory has forgotten its votes and acknowledgements, so Raft's guarantees would not hold with it.</summary>
+    public Refusal Check(Hello other) =>
+        other.ClusterId != identity.Cluster.ClusterId ? Refusal.OtherCluster
+        : view.Known.Removed.Contains(other.MemberId) ? Refusal.Removed
+        : view.Latest.Find(other.MemberId) is { DirectoryId: not 0 } row && row.DirectoryId != other.DirectoryId ? Refusal.OtherDirectory
+        : Refusal.None;
+
+    /// <summary>Handles another member's refusal of this one, and returns the exception for the caller.</summary>
+    public IOException Refused(Refusal refusal, Hello other)
+    {
+        if (refusal == Refusal.Removed)
+        {
+            outcome.Remove(MemberErrors.Removed(options, identity.MemberId));
+        }
+        else if (refusal == Refusal.OtherDirectory && view.Latest.Find(identity.MemberId)?.DirectoryId != identity.DirectoryId)
+        {
+            outcome.Fail(MemberErrors.DataLost(options, identity.MemberId));
+        }
+
+        return new IOException(refusal switch
+        {
+            Refusal.OtherCluster =>
+                $"cluster ID mismatch: it is in cluster {other.ClusterId:x}, and this member in {identity.Cluster.ClusterId:x}. All founding members need the same " +
+                "--initial-cluster, --initial-cluster-token and restored snapshot; correct them, and remove the data directory of the wrong member",
+            Refusal.Removed => "it reports that this member has been removed",
+            _ => "it knows this member with another data directory",
+        });
+    }
+}

@@ -1,0 +1,130 @@
+using System.Collections.Concurrent;
+using System.Net;
+using System.Net.Sockets;
+using Granary.Replication.Engines;
+
+namespace Granary.Replication.Raft.Network;
+
+/// <summary>Listens for other members, and shares the port between Raft and Orleans by the first bytes of each connection.</summary>
+public sealed class PeerPort : IAsyncDisposable
+{
+    // Orleans starts with a short little-endian length, and TLS with a record type and a version. In both, the second byte differs from the preface's.
+    private const int DistinctiveBytes = 2;
+
+    private static readonly TimeSpan FirstBytesTimeout = TimeSpan.FromSeconds(10);
+    private static readonly TimeSpan RetryInterval = TimeSpan.FromMilliseconds(10);
+
+    private readonly List<Socket> _listeners = [];
+    private readonly ConcurrentDictionary<Task, byte> _running = new();
+    private readonly CancellationTokenSource _stopping = new();
+    private volatile Func<Socket, bool>? _otherProtocol;
+
+    /// <exception cref="EngineFailedException">An endpoint cannot be bound.</exception>
+    internal PeerPort(IEnumerable<IPEndPoint> endpoints)
+    {
+        foreach (var endpoint in endpoints)
+        {
+            var listener = new Socket(endpoint.AddressFamily, SocketType.Stream, ProtocolType.Tcp);
+            _listeners.Add(listener);
+            try
+            {
+                if (endpoint.Address.Equals(IPAddress.IPv6Any))
+                {
+                    listener.DualMode = true;
+                }
+
+                listener.Bind(endpoint);
+                listener.Listen();
+            }
+            catch (SocketException exception)
+            {
+                _listeners.ForEach(static socket => socket.Dispose());
+                throw new EngineFailedException($"cannot listen for peers on {endpoint}: {exception.Message}. Each member needs its own --listen-peer-urls");
+            }
+        }
+    }
+
+    /// <summary>Sets the receiver of the connections that are not Raft's. It returns whether it has taken the socket; otherwise that is closed.</summary>
+    public void ShareWith(Func<Socket, bool> otherProtocol) => _otherProtocol = otherProtocol;
+
+    public async ValueTask DisposeAsync()
+    {
+        await _stopping.CancelAsync();
+        _listeners.ForEach(static listener => listener.Dispose());
+        while (!_running.IsEmpty)
+        {
+            await Task.WhenAll(_running.Keys).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing | ConfigureAwaitOptions.ForceYielding);
+        }
+
+        _stopping.Dispose();
+    }
+
+    internal void Start(Func<Socket, CancellationToken, Task> serve) => _listeners.ForEach(listener => Track(Task.Run(() => Accept(listener, serve))));
+
+    private void Track(Task task)
+    {
+        _running.TryAdd(task, 0);
+        _ = task.ContinueWith(ended => _running.TryRemove(ended, out _), TaskScheduler.Default);
+    }
+
+    private async Task Accept(Socket listener, Func<Socket, CancellationToken, Task> serve)
+    {
+        while (!_stopping.IsCancellationRequested)
+        {
+            try
+            {
+                var socket = await listener.AcceptAsync(_stopping.Token);
+                Track(Task.Run(() => Route(socket, serve)));
+            }
+            catch (SocketException)
+            {
+                // The connection was reset, or the process is out of file descriptors.
+                await Task.Delay(RetryInterval, _stopping.Token);
+            }
+        }
+    }
+
+    private async Task Route(Socket socket, Func<Socket, CancellationToken, Task> serve)
+    {
+        var isTaken = false;
+        try
+        {
+            socket.NoDelay = true;
+
+            // Ends a connection whose other side has vanished without closing it.
+            socket.SetSocketOption(SocketOptionLevel.Socket, SocketOptionName.KeepAlive, true);
+            if (await IsRaft(socket))
+            {
+                await serve(socket, _stopping.Token);
+            }
+            else
+            {
+                isTaken = _otherProtocol?.Invoke(socket) is true;
+            }
+        }
+        catch (Exception exception) when (PeerConnection.IsFailure(exception))
+        {
+            // The connecting member reports it.
+        }
+        finally
+        {
+            if (!isTaken)
+            {
+                socket.Dispose();
+            }
+        }
+    }
+
+    private async Task<bool> IsRaft(Socket socket)
+    {
+        using var deadline = CancellationTokenSource.CreateLinkedTokenSource(_stopping.Token);
+        deadline.CancelAfter(FirstBytesTimeout);
+        var start = new byte[DistinctiveBytes];
+        for (int count; (count = await socket.ReceiveAsync(start, SocketFlags.Peek, deadline.Token)) < start.Length;)
+        {
+            await (count > 0 ? Task.Delay(RetryInterval, deadline.Token) : throw new EndOfStreamException());
+        }
+
+        return PeerConnection.Preface.StartsWith(start);
+    }
+}

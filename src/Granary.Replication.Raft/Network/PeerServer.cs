@@ -1,0 +1,51 @@
+using System.Net.Sockets;
+using Granary.Replication.Raft.Wire;
+using Microsoft.Extensions.Logging;
+
+namespace Granary.Replication.Raft.Network;
+
+/// <summary>Serves the connections of other members.</summary>
+/// <param name="gate">Admits them.</param>
+/// <param name="security">Secures them; null for none.</param>
+/// <param name="handle">Handles a member's request, and returns null if it has no response.</param>
+/// <param name="logger">Logs unexpected failures.</param>
+internal sealed partial class PeerServer(PeerGate gate, IPeerSecurity? security, Func<ulong, PeerRequest, CancellationToken, Task<PeerResponse?>> handle, ILogger logger)
+{
+    private static readonly TimeSpan HandshakeTimeout = TimeSpan.FromSeconds(10);
+
+    public async Task Serve(Socket socket, CancellationToken stopping)
+    {
+        using var handshake = CancellationTokenSource.CreateLinkedTokenSource(stopping);
+        handshake.CancelAfter(HandshakeTimeout);
+        using var connection = await PeerConnection.Accept(socket, security, handshake.Token);
+        var other = connection.Remote;
+        var isMember = other.MemberId != 0;
+        var refusal = isMember ? gate.Admit(other) : Refusal.None;
+        await connection.Send(gate.NewHello(refusal), handshake.Token);
+        try
+        {
+            while (refusal == Refusal.None)
+            {
+                var request = await connection.Receive(PeerRequest.Parser, stopping);
+                if (!isMember && request.BodyCase != PeerRequest.BodyOneofCase.Discover)
+                {
+                    return;
+                }
+
+                // The member may have been removed since it connected.
+                refusal = isMember ? gate.Check(other) : Refusal.None;
+                if ((refusal == Refusal.None ? await handle(other.MemberId, request, stopping) : new PeerResponse { Refusal = refusal }) is { } response)
+                {
+                    await connection.Send(response, stopping);
+                }
+            }
+        }
+        catch (Exception exception) when (!PeerConnection.IsFailure(exception))
+        {
+            LogFailed(logger, exception, other.MemberId);
+        }
+    }
+
+    [LoggerMessage(3, LogLevel.Error, "A request of member {Member:x} failed.")]
+    private static partial void LogFailed(ILogger logger, Exception exception, ulong member);
+}

@@ -1,0 +1,149 @@
+using System.Diagnostics.Metrics;
+using Granary.Replication.Engines;
+using Granary.Replication.Raft.Membership;
+using Granary.Replication.Raft.Network;
+using Granary.Replication.Raft.Records;
+using Granary.Replication.Raft.Snapshots;
+using Granary.Replication.Raft.Startup;
+using Granary.Replication.Roles;
+using Granary.Storage.Replicas;
+using Granary.Storage.Snapshots;
+using Granary.Storage.Stores;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Logging;
+
+namespace Granary.Replication.Raft;
+
+/// <summary>The engine whose members replicate the log among themselves, and need nothing else.</summary>
+public sealed class RaftEngine : IClusterEngine, IReplicaSource
+{
+    private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(20);
+
+    private readonly RaftMember _member;
+    private readonly ILogger _logger;
+    private RaftLogEngine? _records;
+
+    private RaftEngine(RaftMember member, ILogger logger) => (_member, _logger, Members) = (member, logger, new RaftMemberRegistry(member));
+
+    public string Place => $"Raft cluster {ClusterId:x}";
+
+    public ulong ClusterId => _member.Identity.Cluster.ClusterId;
+
+    public ulong MemberId => _member.Id;
+
+    public IMemberRegistry Members { get; }
+
+    public ICertificateRegistry? Certificates => null;
+
+    public IReplicaSource ReplicaSource => this;
+
+    /// <summary>The port that Raft shares with the silo.</summary>
+    public PeerPort Port => _member.Port;
+
+    /// <summary>Completes with the reason when this member can no longer take part in the cluster.</summary>
+    public Task<string> Failed => _member.Outcome.Failed;
+
+    /// <summary>Completes with the reason when the engine must be closed and opened again, because a snapshot has to replace the open replica.</summary>
+    public Task<string> ReopenNeeded => _member.Outcome.ReopenNeeded;
+
+    /// <summary>Starts the member's Raft node. At the first start, that founds or joins a cluster.</summary>
+    /// <param name="options">The member's settings.</param>
+    /// <param name="store">Its store; null for a witness.</param>
+    /// <param name="loggers">Creates the loggers.</param>
+    /// <param name="cancellationToken">A token that cancels the start.</param>
+    /// <exception cref="EngineFailedException">The member cannot start.</exception>
+    public static async Task<RaftEngine> Start(RaftEngineOptions options, IStore? store, ILoggerFactory loggers, CancellationToken cancellationToken)
+    {
+        var logger = loggers.CreateLogger<RaftEngine>();
+        if (!options.Directory.Exists)
+        {
+            await Founding.Begin(options, store, logger, cancellationToken);
+        }
+
+        var identity = options.Directory.ReadIdentity();
+        if (identity.IsWitness != options.IsWitness)
+        {
+            throw new EngineFailedException(
+                $"this data directory belongs to {(identity.IsWitness ? "a witness: set --witness" : "a member with a replica: remove --witness")}. " +
+                "To change the kind of a member, remove it and add it again with an empty data directory");
+        }
+
+        var log = options.Directory.OpenLog(options.Journal, logger);
+        RaftMember member;
+        try
+        {
+            await (options.ForcesNewCluster ? Founding.ForceNewCluster(options, identity, log, logger) : Task.CompletedTask);
+            member = new RaftMember(options, identity, log, new PeerPort(options.ListenEndPoints), logger);
+        }
+        catch
+        {
+            log.Dispose();
+            throw;
+        }
+
+        try
+        {
+            member.Stored.Durable = StoredReplica.PositionOf(store is null ? null : ReplicaCopy.StateOf(store), identity.Cluster.HasOrigin);
+            await member.Start(cancellationToken);
+            return new RaftEngine(member, logger);
+        }
+        catch
+        {
+            await member.DisposeAsync();
+            throw;
+        }
+    }
+
+    public void Observe(IMeterFactory meters) => RaftMetrics.Observe(_member, meters);
+
+    public Task<string> ReadClusterName() => Task.FromResult($"raft-{ClusterId:x}");
+
+    public void AddMembershipTable(IServiceCollection services) =>
+        services.AddSingleton<IMembershipTable>(provider => ActivatorUtilities.CreateInstance<RaftMembershipTable>(provider, _member));
+
+    public ILogEngine Attach(Replica replica, Follower follower, KnownLeader known)
+    {
+        _records = new RaftLogEngine(_member, replica, follower, known, _logger);
+        (_member.Stored.Replica, _member.OnHeartbeat) = (replica, _records.OnHeartbeat);
+        if (_member.Fetcher.HasCopy)
+        {
+            _member.Outcome.RequestReopen("a snapshot has arrived during the start");
+        }
+
+        return _records;
+    }
+
+    /// <summary>Waits until the cluster has accepted this member, and its log matches the leader's. This is all that a witness does at its start.</summary>
+    /// <exception cref="EngineFailedException">The cluster does not accept this member.</exception>
+    public void WaitUntilJoined(CancellationToken cancellationToken) => WaitUntil(
+        () => IsInTouch && (_member.Log.Voters.Ids.Contains(MemberId) || _member.Self is { IsLearner: true }), cancellationToken);
+
+    /// <remarks>It waits for a leader, because only that tells whether the log continues from the store.</remarks>
+    public void Seed(IStore store, bool fromScratch, CancellationToken cancellationToken) => WaitUntil(
+        () =>
+        {
+            var isInTouch = IsInTouch;
+            var needed = EntryPayload.SummaryOf(_member.Log.Base).LastRecord;
+            _member.Fetcher.Load(store, cancellationToken);
+            return isInTouch && _member.Fetcher.Require(needed, _member.News.Leader.MemberId) && _member.Stored.Durable >= needed;
+        },
+        cancellationToken);
+
+    public void CatchUp(Follower follower, CancellationToken cancellationToken) => _records!.CatchUp(cancellationToken);
+
+    public void Dispose() => _member.DisposeAsync().AsTask().GetAwaiter().GetResult();
+
+    private bool IsInTouch => _member.Registered.IsCompleted && (_member.Leadership.Seat is not null || _member.News.LastMatch.IsWithin(_member.Options.Times.LeaseTime));
+
+    private void WaitUntil(Func<bool> holds, CancellationToken cancellationToken)
+    {
+        while (!holds())
+        {
+            _member.Outcome.ThrowIfFailed();
+            cancellationToken.WaitHandle.WaitOne(PollInterval);
+            cancellationToken.ThrowIfCancellationRequested();
+        }
+
+        _member.Outcome.ThrowIfFailed();
+    }
+}

@@ -1,0 +1,51 @@
+using System.Net;
+using Granary.Log.Segments;
+using Granary.Replication.Engines;
+using Granary.Replication.Raft.Network;
+using Granary.Replication.Raft.Startup;
+
+namespace Granary.Replication.Raft;
+
+/// <summary>The settings of one member of a Raft cluster.</summary>
+public sealed record RaftEngineOptions
+{
+    public const long DefaultLogBytes = 64 << 20;
+
+    public required RaftDirectory Directory { get; init; }
+
+    public required string Name { get; init; }
+
+    /// <summary>The URLs at which the other members reach this one.</summary>
+    public required IReadOnlyList<string> PeerUrls { get; init; }
+
+    /// <summary>The members at the first start. It is ignored afterwards.</summary>
+    public required InitialCluster InitialCluster { get; init; }
+
+    /// <summary>Returns the settings of a journal in a directory.</summary>
+    public required Func<string, SegmentLogOptions> Journal { get; init; }
+
+    public IReadOnlyList<IPEndPoint> ListenEndPoints { get; init; } = [];
+
+    /// <summary>Secures the connections between members; null for none.</summary>
+    public IPeerSecurity? Security { get; init; }
+
+    /// <summary>This build's version, as the other members see it.</summary>
+    public string Release { get; init; } = "";
+
+    public ClusterTimes Times { get; init; } = new();
+
+    /// <summary>Whether the first start joins a running cluster, instead of founding one.</summary>
+    public bool IsJoining { get; init; }
+
+    /// <summary>Whether this member keeps only the log.</summary>
+    public bool IsWitness { get; init; }
+
+    /// <summary>Whether the start removes all other members, without a quorum.</summary>
+    public bool ForcesNewCluster { get; init; }
+
+    /// <summary>Whether a change of members is rejected if it endangers the quorum.</summary>
+    public bool ChecksReconfiguration { get; init; } = true;
+
+    /// <summary>How much of the log is kept for a lagging member.</summary>
+    public long LogBytes { get; init; } = DefaultLogBytes;
+}

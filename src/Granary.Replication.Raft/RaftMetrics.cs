@@ -1,0 +1,31 @@
+using System.Diagnostics.Metrics;
+using System.Globalization;
+using Granary.Replication.Raft.Membership;
+
+namespace Granary.Replication.Raft;
+
+/// <summary>The metrics of the Raft engine.</summary>
+public static class RaftMetrics
+{
+    public const string MeterName = "Granary.Raft";
+
+    internal static void Observe(RaftMember member, IMeterFactory meters)
+    {
+        var meter = meters.Create(MeterName);
+        meter.CreateObservableGauge("granary.raft.voters", () => member.Log.Voters.Ids.Count, description: "Members that vote, including witnesses.");
+        meter.CreateObservableGauge("granary.raft.log.bytes", () => member.Log.SizeBytes, description: "Size of the Raft entries that this member keeps in memory.");
+        meter.CreateObservableGauge(
+            "granary.raft.member.active",
+            () => OfOthers(member, static (seat, id) => seat.Term.IsActive(id) ? 1 : 0),
+            description: "On the leader: 1 if another member has responded within the election timeout, otherwise 0.");
+        meter.CreateObservableGauge(
+            "granary.raft.member.lag",
+            () => OfOthers(member, (seat, id) => Math.Max(0, member.Log.CommitIndex - seat.Term.MatchOf(id))),
+            description: "On the leader: committed Raft entries that another member has not acknowledged in this term.");
+    }
+
+    private static IEnumerable<Measurement<long>> OfOthers(RaftMember member, Func<LeaderSeat, ulong, long> value) => member.Leadership.Seat is not { } seat ? [] :
+        from row in member.View.Known.Members
+        where row.Id != member.Id
+        select new Measurement<long>(value(seat, row.Id), new KeyValuePair<string, object?>("member", row.Id.ToString("x", CultureInfo.InvariantCulture)));
+}

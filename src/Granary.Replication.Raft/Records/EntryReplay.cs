@@ -1,0 +1,58 @@
+using Granary.Log;
+using Granary.Replication.Raft.Storage;
+using Granary.Replication.Roles;
+
+namespace Granary.Replication.Raft.Records;
+
+/// <summary>Applies the records of committed entries to a follower's replica. The replica may be ahead of the log, so records that it has are skipped.</summary>
+internal sealed class EntryReplay(RaftLog log, Follower follower)
+{
+    private const long BytesPerStep = 4 << 20;
+
+    /// <summary>The last entry whose records the replica has.</summary>
+    public long Index { get; private set; }
+
+    /// <summary>Applies some entries up to an index.</summary>
+    /// <returns>Null, or the record that a snapshot must contain because the log does not continue from the replica.</returns>
+    public long? Step(long through)
+    {
+        var slice = log.Read(Index + 1, through, BytesPerStep);
+        if (slice.Snapshot is { } last)
+        {
+            var needed = EntryPayload.SummaryOf(last).LastRecord;
+            Index = needed <= follower.AppliedIndex ? last.Index : Index;
+            return Index == last.Index ? null : needed;
+        }
+
+        long? missing = null;
+        follower.Read((applied, _, replay) => missing = Apply(slice.Entries, applied, replay));
+        return missing;
+    }
+
+    private long? Apply(IReadOnlyList<RaftEntry> entries, long applied, ReplayRecord replay)
+    {
+        foreach (var entry in entries)
+        {
+            if (EntryPayload.GroupOf(entry) is var (first, last) && last > applied)
+            {
+                if (first > applied + 1)
+                {
+                    return first - 1;
+                }
+
+                var records = EntryPayload.RecordsOf(entry);
+                for (var index = first; index <= last; index++)
+                {
+                    if (records.LengthAndBytes() is var record && index > applied)
+                    {
+                        replay(applied = index, record);
+                    }
+                }
+            }
+
+            Index++;
+        }
+
+        return null;
+    }
+}

@@ -1,0 +1,96 @@
+using Granary.Replication.Raft.Storage;
+using Granary.Replication.Raft.Wire;
+using Granary.Replication.Roles;
+
+namespace Granary.Replication.Raft.Records;
+
+/// <summary>What this member knows from the current leader, which may be itself: which entries are published, and when it was last heard. It is thread-safe.</summary>
+/// <remarks>
+/// A follower applies an entry only after the leader has, although it may know earlier that the entry is committed. Otherwise a read at the leader, which
+/// waits for nothing, could return an older state than an earlier read at the follower.
+/// </remarks>
+internal sealed class LeaderNews(RaftLog log) : IDisposable
+{
+    private readonly Lock _gate = new();
+    private readonly Signal _published = new();
+    private readonly ManualResetEventSlim _arrived = new(initialState: false, spinCount: 0);
+    private volatile Publication _publication = new() { Last = new Position() };
+    private volatile Contact _contact = new(0, 0, HasResigned: false);
+
+    /// <summary>The latest publication. It must not be modified.</summary>
+    public Publication Publication => _publication;
+
+    /// <summary>The last entry that may be applied here.</summary>
+    public long ApplicableIndex => Math.Min(_publication.Last.Index, log.CommitIndex);
+
+    /// <summary>Completes when a later entry is published.</summary>
+    public Task NextPublication => _published.Next;
+
+    /// <summary>The latest other member that was heard as the leader.</summary>
+    public Contact Leader => _contact;
+
+    /// <summary>When that leader last sent a request.</summary>
+    public LastTime LastRequest { get; } = new();
+
+    /// <summary>When this member's log last matched that leader's.</summary>
+    public LastTime LastMatch { get; } = new();
+
+    /// <summary>Records that entries are published. Both values only increase.</summary>
+    public void Publish(long index, long term, long replicatedIndex = 0)
+    {
+        lock (_gate)
+        {
+            var isLater = index > _publication.Last.Index;
+            if (!isLater && replicatedIndex <= _publication.ReplicatedIndex)
+            {
+                return;
+            }
+
+            _publication = new Publication
+            {
+                Last = isLater ? new Position { Index = index, Term = term } : _publication.Last,
+                ReplicatedIndex = Math.Max(replicatedIndex, _publication.ReplicatedIndex),
+            };
+        }
+
+        _published.Notify();
+    }
+
+    public void Heard(ulong leader, long term, bool hasResigned)
+    {
+        lock (_gate)
+        {
+            if (term > _contact.Term || (term == _contact.Term && hasResigned))
+            {
+                _contact = new Contact(leader, term, hasResigned);
+            }
+
+            if (term == _contact.Term)
+            {
+                LastRequest.Note();
+            }
+        }
+    }
+
+    /// <summary>Commits the published entries that this log has, and wakes the thread that applies them.</summary>
+    public async Task Deliver(CancellationToken cancellationToken)
+    {
+        // A leader publishes only entries of its own term.
+        var last = _publication.Last;
+        await log.LearnCommit((last.Index, last.Term), last.Term, cancellationToken);
+        Wake();
+    }
+
+    public void Wake() => _arrived.Set();
+
+    /// <summary>Blocks until there may be news. Only one thread may wait.</summary>
+    public void Wait(TimeSpan timeout, CancellationToken cancellationToken)
+    {
+        _arrived.Wait(timeout, cancellationToken);
+        _arrived.Reset();
+    }
+
+    public void Dispose() => _arrived.Dispose();
+
+    public sealed record Contact(ulong MemberId, long Term, bool HasResigned);
+}

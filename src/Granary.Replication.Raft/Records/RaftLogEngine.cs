@@ -1,0 +1,154 @@
+using Granary.Log;
+using Granary.Mvcc;
+using Granary.Replication.Engines;
+using Granary.Replication.Raft.Membership;
+using Granary.Replication.Roles;
+using Granary.Storage.Replicas;
+using Microsoft.Extensions.Logging;
+
+namespace Granary.Replication.Raft.Records;
+
+/// <summary>Connects a member's replica to its Raft node: it applies the published entries, and takes over when the node is elected.</summary>
+internal sealed partial class RaftLogEngine(RaftMember member, Replica replica, Follower follower, KnownLeader known, ILogger logger) : ILogEngine
+{
+    private readonly EntryReplay _replay = new(member.Log, follower);
+    private readonly LastTime _notified = new();
+    private volatile bool _isLearner;
+    private bool _isFollowing;
+
+    public bool IsLearner => _isLearner;
+
+    public IRecordRelay? Relay => null;
+
+    private ClusterTimes Times => member.Options.Times;
+
+    public void Start(Candidate candidate) => _isLearner = member.Self?.IsLearner is true;
+
+    /// <summary>Applies what is published now, before the role loop starts.</summary>
+    public void CatchUp(CancellationToken cancellationToken)
+    {
+        for (var through = member.News.ApplicableIndex; _replay.Index < through && _replay.Step(through) is null;)
+        {
+            cancellationToken.ThrowIfCancellationRequested();
+        }
+    }
+
+    public ILeaderTerm FollowUntilElected(CancellationToken cancellationToken)
+    {
+        while (true)
+        {
+            cancellationToken.ThrowIfCancellationRequested();
+            member.Outcome.ThrowIfFailed();
+            var seat = member.Leadership.Seat;
+            var through = member.News.ApplicableIndex;
+            if (_replay.Index < through && _replay.Step(through) is { } needed)
+            {
+                member.Fetcher.Require(needed, member.News.Leader.MemberId);
+                member.Leadership.LastReady.Forget();
+                member.News.Wait(Times.HeartbeatInterval, cancellationToken);
+                continue;
+            }
+
+            member.Leadership.LastReady.Note();
+            if (seat is not null && _replay.Index >= seat.StartIndex && seat.TryClaim())
+            {
+                _isFollowing = false;
+                Log.Leads(logger, seat.Term.Number);
+                return new Term(member, seat, replica);
+            }
+
+            TrackLeader();
+            if (_replay.Index >= through && !follower.CleanUp())
+            {
+                member.News.Wait(Times.HeartbeatInterval, cancellationToken);
+            }
+        }
+    }
+
+    /// <summary>Called for each request from a leader, on the thread that handles it. A busy replica must not make the leader seem dead.</summary>
+    public void OnHeartbeat(long term)
+    {
+        if (known.Leader is { IsOwn: false, Over.IsCancellationRequested: false } leader && leader.Term == term)
+        {
+            known.LastHeartbeat.Note();
+        }
+    }
+
+    public void Dispose() => member.Leadership.StopServing();
+
+    // The record that starts a term names its leader. That member has published its silo before.
+    private void TrackLeader()
+    {
+        var (state, contact) = (replica.State, member.News.Leader);
+        var isCurrent = state.Term == contact.Term && contact.Term == member.Log.Term && !contact.HasResigned;
+        if (_isFollowing && (!isCurrent || known.Leader.Term != state.Term))
+        {
+            _isFollowing = false;
+            known.End();
+        }
+
+        if (!_isFollowing && isCurrent && member.View.Known.Find(state.MemberId) is { } leader)
+        {
+            _isFollowing = true;
+            known.Begin(state.Term, state.LeaderId, leader.Id, leader.Silo, isOwn: false);
+            if (member.News.LastRequest.IsWithin(Times.HeartbeatInterval))
+            {
+                known.LastHeartbeat.Note();
+            }
+
+            _notified.Forget();
+            Log.Follows(logger, leader.Process, state.Term);
+        }
+
+        if (!_notified.IsWithin(Times.HeartbeatInterval / 4))
+        {
+            _notified.Note();
+            _isLearner = member.Self?.IsLearner is true;
+            known.NotifyChanged();
+        }
+    }
+
+    private sealed class Term(RaftMember member, LeaderSeat seat, Replica replica) : ILeaderTerm
+    {
+        private readonly CancellationTokenSource _lost = CancellationTokenSource.CreateLinkedTokenSource(seat.Term.Lost, member.Outcome.Ended);
+        private bool _isDisposed;
+
+        public long Number => seat.Term.Number;
+
+        public ulong LeaderId { get; } = RandomId.New();
+
+        public bool IsDeposed => _lost.IsCancellationRequested && LostReason is null;
+
+        public string? LostReason => member.Outcome.Failure;
+
+        public ulong Successor { get; set; }
+
+        public void CatchUp(CancellationToken cancellationToken)
+        {
+            // A term is claimed only after its predecessors' records are applied.
+        }
+
+        public IRecordLog OpenLog() => new RaftRecordLog(seat.Term, member.News, replica.State.AppliedIndex, member.Log.MaxPayloadBytes, _lost.Token);
+
+        public void CancelAppendsAfter(TimeSpan time) => _lost.CancelAfter(time);
+
+        // The source is only canceled, because the role loop may still call CancelAppendsAfter.
+        public void Dispose()
+        {
+            if (!Interlocked.Exchange(ref _isDisposed, true))
+            {
+                _lost.Cancel();
+                member.Leadership.Release(seat, Successor).GetAwaiter().GetResult();
+            }
+        }
+    }
+
+    private static partial class Log
+    {
+        [LoggerMessage(20, LogLevel.Information, "This member is the leader in term {Term}.")]
+        public static partial void Leads(ILogger logger, long term);
+
+        [LoggerMessage(21, LogLevel.Information, "Following leader {Holder} in term {Term}.")]
+        public static partial void Follows(ILogger logger, string holder, long term);
+    }
+}

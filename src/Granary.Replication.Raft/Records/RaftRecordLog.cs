@@ -1,0 +1,99 @@
+using System.Buffers;
+using Granary.Log;
+using Granary.Mvcc.Errors;
+using Granary.Replication.Raft.Consensus;
+using Granary.Storage.Replicas;
+
+namespace Granary.Replication.Raft.Records;
+
+/// <summary>The log of one leader's term. A group of records becomes one Raft entry, or several if it is large.</summary>
+/// <param name="term">The term.</param>
+/// <param name="news">Receives the publications.</param>
+/// <param name="lastRecord">The last record of earlier terms.</param>
+/// <param name="maxPayloadBytes">The size limit of an entry.</param>
+/// <param name="lost">Canceled when appends must fail.</param>
+internal sealed class RaftRecordLog(RaftTerm term, LeaderNews news, long lastRecord, int maxPayloadBytes, CancellationToken lost) : IRecordLog
+{
+    // An entry must reach the followers within the election timeout.
+    private const int EntryBytes = 2 << 20;
+    private const int MaxLengthBytes = 5;
+
+    private readonly ByteWriter _record = new();
+    private readonly ByteWriter _group = new();
+    private readonly List<byte[]> _payloads = [];
+    private long _lastRecord = lastRecord;
+    private long _lastSealed = lastRecord;
+    private long _lastEntry;
+
+    public int MaxRecordBytes => maxPayloadBytes - EntryPayload.GroupHeaderBytes - MaxLengthBytes;
+
+    public CancellationToken Lost => lost;
+
+    public bool IsLeading => term.HasLease;
+
+    public ValueTask ConfirmLeadership(CancellationToken cancellationToken) => term.ConfirmLeadership(cancellationToken);
+
+    // The commit log rejects writes while the disk is nearly full, which leaves space for the journal.
+    public bool HasSpaceFor(int maxBytes) => true;
+
+    public IBufferWriter<byte> BeginRecord(int maxBytes)
+    {
+        if (_group.Written.Length + (long)maxBytes > EntryBytes)
+        {
+            Seal();
+        }
+
+        _record.Clear();
+        return _record;
+    }
+
+    public long EndRecord()
+    {
+        _group.LengthAndBytes(_record.Written);
+        return ++_lastRecord;
+    }
+
+    public void Flush()
+    {
+        Seal();
+        try
+        {
+            foreach (var payload in _payloads)
+            {
+                _lastEntry = term.Propose(payload, lost).GetAwaiter().GetResult();
+            }
+
+            _payloads.Clear();
+        }
+        catch (Exception exception) when (exception is EtcdException or OperationCanceledException)
+        {
+            // The library may fail a proposal just before it cancels the term's token.
+            lost.WaitHandle.WaitOne(TimeSpan.FromSeconds(1));
+            throw new LogFailedException("the Raft cluster", exception);
+        }
+    }
+
+    public void MarkPublished() => news.Publish(_lastEntry, term.Number);
+
+    public void Recycle(long throughIndex)
+    {
+        // The engine trims the log in every role.
+    }
+
+    public void Close()
+    {
+        // The journal outlives the term.
+    }
+
+    public void Dispose() => Close();
+
+    private void Seal()
+    {
+        if (_lastRecord > _lastSealed)
+        {
+            _payloads.Add(EntryPayload.OfGroup(_lastSealed + 1, _lastRecord, _group.Written));
+            _lastSealed = _lastRecord;
+            _group.Clear();
+        }
+    }
+}

@@ -1,0 +1,178 @@
+using System.Diagnostics;
+using System.Runtime.CompilerServices;
+using Granary.Mvcc;
+using Granary.Replication.Raft.Consensus;
+using Granary.Replication.Raft.Records;
+using Granary.Replication.Raft.Storage;
+using Granary.Replication.Raft.Wire;
+using Granary.Replication.Roles;
+using Granary.Storage.Snapshots;
+using Granary.Storage.Stores;
+using Microsoft.Extensions.Logging;
+
+namespace Granary.Replication.Raft.Snapshots;
+
+/// <summary>Fetches a copy of another member's replica when the log does not continue from this one, and loads it into the store.</summary>
+/// <remarks>A replica holds only committed records, so any member's copy will do if it reaches the log's base.</remarks>
+internal sealed partial class ReplicaFetcher(RaftMember member, SnapshotSpool spool, ILogger logger) : ISnapshotFetcher
+{
+    // A source that has failed this often in a row is abandoned for another one.
+    private const int MaxAttempts = 10;
+
+    private static readonly TimeSpan ChunkTimeout = TimeSpan.FromSeconds(30);
+    private static readonly TimeSpan RetryInterval = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan ProgressInterval = TimeSpan.FromSeconds(5);
+
+    private readonly Lock _gate = new();
+    private Task _fetching = Task.CompletedTask;
+
+    /// <summary>Completes when the transfer in progress has ended.</summary>
+    public Task Fetching => Volatile.Read(ref _fetching);
+
+    /// <summary>Whether a fetched copy is waiting to be loaded.</summary>
+    public bool HasCopy => spool.LastRecord is not null;
+
+    public bool HasOrFetches(LogBase snapshot, ulong source) => Require(EntryPayload.SummaryOf(snapshot).LastRecord, source);
+
+    /// <summary>Returns whether this member has the state up to a record on disk. If not, it starts getting it there, preferably from the given member.</summary>
+    public bool Require(long record, ulong source)
+    {
+        // The store is read last: it takes the copy's place before the copy is deleted.
+        if (member.Options.IsWitness || spool.LastRecord >= record || member.Stored.Durable >= record)
+        {
+            return true;
+        }
+
+        lock (_gate)
+        {
+            if (member.Stored.Replica?.State.AppliedIndex >= record)
+            {
+                member.Trimmer.RequestFlush();
+            }
+            else if (_fetching.IsCompleted)
+            {
+                _fetching = member.Outcome.Run(stopping => Fetch(record, source, stopping));
+            }
+        }
+
+        return false;
+    }
+
+    /// <summary>Replaces the store's content with the fetched copy, if that is newer. The replica must not be open.</summary>
+    public void Load(IStore store, CancellationToken cancellationToken)
+    {
+        try
+        {
+            spool.Consume((lastRecord, chunks) =>
+            {
+                if (lastRecord > member.Stored.Durable)
+                {
+                    var (start, logged) = (Stopwatch.GetTimestamp(), new LastTime());
+                    member.Stored.Durable = StoredReplica.Nothing;
+                    ReplicaCopy.Fill(store, chunks.Select((chunk, number) =>
+                    {
+                        cancellationToken.ThrowIfCancellationRequested();
+                        Report(logged, () => Log.Loading(logger, lastRecord, number));
+                        return chunk;
+                    }));
+                    member.Stored.Durable = lastRecord;
+                    Log.Loaded(logger, lastRecord, Stopwatch.GetElapsedTime(start).TotalSeconds);
+                }
+            });
+        }
+        catch (InvalidDataException exception)
+        {
+            Log.Failed(logger, exception.Message);
+        }
+    }
+
+    private static void Report(LastTime logged, Action log)
+    {
+        if (!logged.IsWithin(ProgressInterval))
+        {
+            logged.Note();
+            log();
+        }
+    }
+
+    private async Task Fetch(long record, ulong preferred, CancellationToken stopping)
+    {
+        var others = member.View.Latest.Members.Where(static row => !row.IsWitness).Select(static row => row.Id);
+        foreach (var source in others.Prepend(preferred).Distinct().Where(id => id != member.Id && id != 0))
+        {
+            try
+            {
+                if (await spool.Write(Receive(source, record, stopping)))
+                {
+                    if (member.Stored.Replica is not null)
+                    {
+                        member.Outcome.RequestReopen("this member lags too far to catch up from the log, and loads a snapshot");
+                    }
+
+                    return;
+                }
+            }
+            catch (IOException exception)
+            {
+                Log.Failed(logger, exception.Message);
+            }
+        }
+
+        await Task.Delay(RetryInterval, stopping);
+    }
+
+    // Ends early if the source has no copy, or stops responding.
+    private async IAsyncEnumerable<Chunk> Receive(ulong source, long record, [EnumeratorCancellation] CancellationToken stopping)
+    {
+        var request = new ChunkRequest { TransferId = RandomId.New(), MinRecord = record };
+        var (logged, bytes) = (new LastTime(), 0L);
+        for (var failures = 0; failures < (request.Number == 0 ? 1 : MaxAttempts);)
+        {
+            var response = await member.Client.TryCall(source, new PeerRequest { Chunk = request }, ChunkTimeout, stopping);
+            if (response is { Chunk: null })
+            {
+                break;
+            }
+
+            if (response?.Chunk is { } chunk && SnapshotSpool.IsIntact(chunk))
+            {
+                if (failures > 0)
+                {
+                    Log.Resumed(logger, source, request.Number);
+                }
+
+                (failures, bytes) = (0, bytes + chunk.Data.Length);
+                request.Number++;
+                Report(logged, () => Log.Receiving(logger, chunk.LastRecord, source, bytes >> 20));
+                yield return chunk;
+            }
+            else if (++failures < MaxAttempts && request.Number > 0)
+            {
+                await Task.Delay(RetryInterval, stopping);
+            }
+        }
+
+        if (request.Number > 0)
+        {
+            Log.Failed(logger, $"member {source:x} has stopped sending it");
+        }
+    }
+
+    private static partial class Log
+    {
+        [LoggerMessage(40, LogLevel.Information, "Receiving a snapshot at record {Record} from member {Member:x}: {Mebibytes} MiB so far.")]
+        public static partial void Receiving(ILogger logger, long record, ulong member, long mebibytes);
+
+        [LoggerMessage(41, LogLevel.Information, "Resumed the snapshot from member {Member:x} at chunk {Chunk}.")]
+        public static partial void Resumed(ILogger logger, ulong member, long chunk);
+
+        [LoggerMessage(42, LogLevel.Information, "Loading the snapshot at record {Record}: {Chunks} chunks so far.")]
+        public static partial void Loading(ILogger logger, long record, int chunks);
+
+        [LoggerMessage(43, LogLevel.Information, "Loaded the snapshot at record {Record} in {Seconds:0.0} s.")]
+        public static partial void Loaded(ILogger logger, long record, double seconds);
+
+        [LoggerMessage(44, LogLevel.Warning, "A snapshot transfer failed and will be repeated: {Reason}")]
+        public static partial void Failed(ILogger logger, string reason);
+    }
+}

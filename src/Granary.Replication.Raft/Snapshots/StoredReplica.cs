@@ -1,0 +1,39 @@
+using Granary.Storage.Replicas;
+
+namespace Granary.Replication.Raft.Snapshots;
+
+/// <summary>The last record that this member's store holds durably, and its replica once that is open. It is thread-safe.</summary>
+internal sealed class StoredReplica
+{
+    /// <summary>The position of a store that cannot even replay the log from its start.</summary>
+    public const long Nothing = -1;
+
+    private long _durable = Nothing;
+    private volatile Replica? _replica;
+
+    public Replica? Replica
+    {
+        get => _replica;
+        set => _replica = value;
+    }
+
+    public long Durable
+    {
+        get => Interlocked.Read(ref _durable);
+        set => Interlocked.Exchange(ref _durable, value);
+    }
+
+    /// <param name="state">A store's state; null if filling it was interrupted.</param>
+    /// <param name="hasOrigin">Whether the cluster's log starts from restored data.</param>
+    public static long PositionOf(ReplicaState? state, bool hasOrigin) => state is null || (hasOrigin && ReferenceEquals(state, ReplicaState.Initial)) ? Nothing : state.AppliedIndex;
+
+    /// <summary>Flushes the replica if it is open and has new records. One thread calls it.</summary>
+    /// <exception cref="Granary.Storage.Stores.StoreFullException">The disk is full.</exception>
+    public void Flush()
+    {
+        if (Replica is { } replica && replica.State.AppliedIndex > Durable)
+        {
+            Durable = replica.Flush();
+        }
+    }
+}

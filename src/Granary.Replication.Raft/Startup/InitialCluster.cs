@@ -1,0 +1,52 @@
+using System.Buffers.Binary;
+using System.Diagnostics.CodeAnalysis;
+using System.Security.Cryptography;
+using System.Text;
+using Granary.Replication.Engines;
+using Granary.Replication.Raft.Wire;
+
+namespace Granary.Replication.Raft.Startup;
+
+/// <summary>The founding members of a cluster. Every founder derives the same IDs from them, in the way that etcd does.</summary>
+/// <param name="Members">Each member's name and peer URLs.</param>
+/// <param name="Token">Distinguishes clusters that have the same members.</param>
+public sealed record InitialCluster(IReadOnlyList<(string Name, IReadOnlyList<string> Urls)> Members, string Token = InitialCluster.DefaultToken)
+{
+    public const string DefaultToken = "etcd-cluster";
+
+    /// <summary>Parses <c>NAME=URL,...</c>, where a name is repeated for each further URL of its member.</summary>
+    /// <exception cref="FormatException">An entry has no name, or a URL occurs twice.</exception>
+    public static InitialCluster Parse(string text, Func<string, string> normalizeUrl)
+    {
+        var entries = text.Split(',', StringSplitOptions.RemoveEmptyEntries | StringSplitOptions.TrimEntries)
+            .Select(entry => entry.Split('=', 2, StringSplitOptions.TrimEntries) is [var name, var url] ? (Name: name, Url: normalizeUrl(url)) : throw new FormatException($"\"{entry}\" is not NAME=URL"))
+            .ToList();
+        return entries.CountBy(static entry => entry.Url).FirstOrDefault(static url => url.Value > 1).Key is { } duplicate
+            ? throw new FormatException($"{duplicate} occurs twice: each member needs its own peer URL")
+            : new InitialCluster([.. entries.GroupBy(static entry => entry.Name, static entry => entry.Url).Select(static member => (member.Key, (IReadOnlyList<string>)[.. member]))]);
+    }
+
+    /// <summary>Returns why a member is not listed with its own peer URLs, in etcd's words; null if it is.</summary>
+    public string? ObjectionTo(string name, IReadOnlyList<string> peerUrls) => Members.FirstOrDefault(member => member.Name == name).Urls switch
+    {
+        null => $"couldn't find local name \"{name}\" in the initial cluster configuration",
+        var urls when !urls.ToHashSet().SetEquals(peerUrls) =>
+            $"--initial-cluster has {string.Join(',', urls.Select(url => $"{name}={url}"))} but missing from --initial-advertise-peer-urls={string.Join(',', peerUrls)}",
+        _ => null,
+    };
+
+    internal ulong IdOf(string name) => IdOf(Members.First(member => member.Name == name).Urls);
+
+    /// <param name="origin">The fingerprint of the initial data, or 0 for none. It is a part of the cluster ID, so founders with different data reject each other.</param>
+    internal ClusterState StateOf(ulong origin)
+    {
+        var rows = Members.Select(member => new MemberRow { Id = IdOf(member.Urls), Name = member.Name, PeerUrls = { member.Urls } }).OrderBy(static row => row.Id).ToList();
+        var ids = rows.Select(static row => row.Id).Concat(origin == 0 ? [] : [origin]).SelectMany(static id => BitConverter.GetBytes(id).Reverse());
+        return new ClusterState { ClusterId = Hash([.. ids]), Sequence = 1, HasOrigin = origin != 0, Version = ClusterVersion.First, Members = { rows } };
+    }
+
+    [SuppressMessage("Security", "CA5350", Justification = "The hash only derives an ID, and must equal etcd's.")]
+    private static ulong Hash(byte[] bytes) => BinaryPrimitives.ReadUInt64BigEndian(SHA1.HashData(bytes));
+
+    private ulong IdOf(IEnumerable<string> urls) => Hash(Encoding.UTF8.GetBytes(string.Concat(urls.Order(StringComparer.Ordinal)) + Token));
+}

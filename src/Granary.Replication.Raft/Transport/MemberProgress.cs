@@ -1,0 +1,51 @@
+using System.Collections.Concurrent;
+using Granary.Replication.Roles;
+
+namespace Granary.Replication.Raft.Transport;
+
+/// <summary>What the other members have acknowledged to this one. Commits do not depend on it. It is thread-safe.</summary>
+internal sealed class MemberProgress
+{
+    private readonly ConcurrentDictionary<ulong, Progress> _members = new();
+
+    public void Record(ulong member, RaftRequest request, RaftResponse response)
+    {
+        var progress = _members.GetOrAdd(member, static _ => new Progress());
+        progress.Responded.Note();
+        var index = request switch
+        {
+            RaftRequest.Append append => append.PreviousIndex + append.Entries.Count,
+            RaftRequest.Snapshot snapshot => snapshot.Base.Index,
+            _ => 0,
+        };
+        lock (progress)
+        {
+            if (response.IsAccepted && index > 0 && (request.Term, index).CompareTo(progress.Match) > 0)
+            {
+                progress.Match = (request.Term, index);
+            }
+        }
+    }
+
+    public long MatchOf(ulong member, long term)
+    {
+        if (!_members.TryGetValue(member, out var progress))
+        {
+            return 0;
+        }
+
+        lock (progress)
+        {
+            return progress.Match.Term == term ? progress.Match.Index : 0;
+        }
+    }
+
+    public bool HasResponded(ulong member, TimeSpan within) => _members.TryGetValue(member, out var progress) && progress.Responded.IsWithin(within);
+
+    private sealed class Progress
+    {
+        public LastTime Responded { get; } = new();
+
+        public (long Term, long Index) Match { get; set; }
+    }
+}

@@ -1,0 +1,27 @@
+namespace Granary.Replication.Engines;
+
+/// <summary>The version of the formats that the members of a cluster share: log records, messages and the database schema.</summary>
+/// <remarks>
+/// Each member publishes the highest version that its release supports. The cluster version is the lowest of those, and never falls. A release that adds a
+/// shared format increases <see cref="Supported"/>, and uses the format only from that cluster version on. Old and new members can so run side by side.
+/// </remarks>
+public static class ClusterVersion
+{
+    public const int First = 1;
+
+    /// <summary>The highest version that this release supports. Only the tests of rolling upgrades set it, to emulate the next release.</summary>
+    public static int Supported { get; internal set; } = First;
+
+    /// <summary>Returns the cluster version for members that support the given ones. A member that has never started has 0, and is checked when it does.</summary>
+    public static int Raised(int current, IEnumerable<int> maxVersions) => Math.Max(current, maxVersions.Where(static version => version > 0).DefaultIfEmpty().Min());
+
+    /// <exception cref="EngineFailedException">This release is too old for a cluster of that version.</exception>
+    public static void Require(int version)
+    {
+        if (version > Supported)
+        {
+            throw new EngineFailedException(
+                $"the cluster has version {version}, but this release supports up to {Supported}: run the release of the other members, or a newer one");
+        }
+    }
+}
