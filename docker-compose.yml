@@ -1,10 +1,12 @@
-# Granary with its monitoring stack. Run docker compose up and etcdctl put a 1, then open:
+# Three Granary members with their monitoring stack. Run docker compose up and etcdctl put a 1, then open:
 #   http://localhost:16686  its traces, in Jaeger
 #   http://localhost:9090   its metrics, in Prometheus
 #   http://localhost:3000   its dashboard, in Grafana
 # They listen only on localhost, because none of them requires a password.
 #
-# A cluster of three members with its log in PostgreSQL: docker compose --profile postgres up, then
+# The members are at localhost:2379, 2389 and 2399. For a single server at localhost:2379 instead: docker compose up granary
+#
+# A second cluster, with its log in PostgreSQL: docker compose --profile postgres up, then
 #   etcdctl --endpoints localhost:2381,localhost:2382,localhost:2383 put a 1, and stop the leader with docker compose kill
 x-granary: &granary
   build:
@@ -20,7 +22,61 @@ x-granary: &granary
   profiles:
     - postgres
 
+x-member: &member
+  build:
+    context: .
+    dockerfile: silo-config/container/Dockerfile
+  environment:
+    ETCD_INITIAL_CLUSTER: member-1=http://member-1:2380,member-2=http://member-2:2380,member-3=http://member-3:2380
+    ETCD_LISTEN_PEER_URLS: http://0.0.0.0:2380
+    ETCD_ENABLE_DISTRIBUTED_TRACING: "true"
+    ETCD_DISTRIBUTED_TRACING_ADDRESS: jaeger:4317
+    ETCD_DISTRIBUTED_TRACING_SAMPLING_RATE: "1000000"
+  stop_grace_period: 15s
+  restart: on-failure
+  depends_on:
+    - jaeger
+
 services:
+  member-1:
+    <<: *member
+    command:
+      - --name=member-1
+      - --data-dir=/data
+      - --listen-client-urls=http://0.0.0.0:2379
+      - --advertise-client-urls=http://localhost:2379
+      - --initial-advertise-peer-urls=http://member-1:2380
+    ports:
+      - "127.0.0.1:2379:2379"
+    volumes:
+      - member-1:/data
+
+  member-2:
+    <<: *member
+    command:
+      - --name=member-2
+      - --data-dir=/data
+      - --listen-client-urls=http://0.0.0.0:2379
+      - --advertise-client-urls=http://localhost:2389
+      - --initial-advertise-peer-urls=http://member-2:2380
+    ports:
+      - "127.0.0.1:2389:2379"
+    volumes:
+      - member-2:/data
+
+  member-3:
+    <<: *member
+    command:
+      - --name=member-3
+      - --data-dir=/data
+      - --listen-client-urls=http://0.0.0.0:2379
+      - --advertise-client-urls=http://localhost:2399
+      - --initial-advertise-peer-urls=http://member-3:2380
+    ports:
+      - "127.0.0.1:2399:2379"
+    volumes:
+      - member-3:/data
+
   granary:
     build:
       context: .
@@ -40,6 +96,8 @@ services:
     restart: on-failure
     depends_on:
       - jaeger
+    profiles:
+      - single
 
   postgres:
     image: postgres:17
@@ -122,8 +180,6 @@ services:
       - metrics:/prometheus
     ports:
       - "127.0.0.1:9090:9090"
-    depends_on:
-      - granary
 
   grafana:
     image: grafana/grafana:latest
@@ -146,4 +202,7 @@ volumes:
   data-2:
   data-3:
   database:
+  member-1:
+  member-2:
+  member-3:
   metrics:

@@ -2,7 +2,7 @@
 #   kubectl create secret generic granary-postgres --from-literal=connection='postgresql://granary:PASSWORD@db/granary'
 #   kubectl apply -f silo-config/kubernetes/granary.yaml
 # Clients use granary.NAMESPACE.svc:2379. Build the image from silo-config/container/Dockerfile, push it to your registry, and set image: below.
-# To upgrade, take a snapshot, apply the new image, and delete all pods together: members of two versions cannot always share a database.
+# To upgrade, take a snapshot and apply the new image. The pods are replaced one at a time.
 apiVersion: v1
 kind: Service
 metadata:
@@ -61,7 +61,6 @@ spec:
   serviceName: granary-peers
   replicas: 3
   podManagementPolicy: Parallel
-  updateStrategy: { type: OnDelete }
   selector:
     matchLabels: { app: granary }
   template:

@@ -16,7 +16,7 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: "{{ $labels.instance }} cannot accept writes."
-          description: "Its disk is full, or its PostgreSQL database is unreachable; /health and the log show which. Writes resume automatically when that is resolved."
+          description: "Its disk is full, or it cannot reach a majority or its database; /health and the log show which. Writes resume automatically when that is resolved."
 
       - alert: GranaryAlarm
         expr: granary_alarms > 0
@@ -39,14 +39,14 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: "{{ $labels.instance }} has no leader."
-          description: "It serves only serializable reads. Check that the other members are running, and that this member can reach them and the database."
+          description: "It serves only serializable reads. Check that the other members are running, and that this member can reach them, and the database if there is one."
 
       - alert: GranaryLeaderChanges
         expr: increase(etcd_server_leader_changes_seen_total[15m]) > 3
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.instance }} has seen {{ $value }} leader changes in 15 minutes."
-          description: "Leaders are crashing, or the database is slow to record their heartbeats. Check their logs and the database's latency, or raise --election-timeout."
+          description: "Leaders are crashing, or their heartbeats are slow. Check their logs and the latency of the disks or the database, or raise --election-timeout."
 
       - alert: GranaryFollowerBehind
         expr: max by (job) (etcd_server_proposals_applied_total) - on (job) group_right () etcd_server_proposals_applied_total > 10000

@@ -9,7 +9,7 @@ rule_files:
 scrape_configs:
   - job_name: granary
     static_configs:
-      - targets: ["granary:2379"]
+      - targets: ["member-1:2379", "member-2:2379", "member-3:2379"]
 
   # The members of the compose profile "postgres". They are found by DNS, so that they do not count as down when the profile is off.
   # In production, list members under static_configs, so that a stopped one raises an alert.

@@ -109,6 +109,7 @@ internal sealed partial class GranaryServer : IAsyncDisposable
         }
 
         _isDisposed = true;
+        Services.GetService<QuietSiloStop>()?.Begin();
         using var deadline = new CancellationTokenSource(ShutdownTimeout);
         try
         {
@@ -151,6 +152,7 @@ internal sealed partial class GranaryServer : IAsyncDisposable
 
         if (server._restart.IsRequested && server._storage is { Log.Failure: null, Cluster: not RaftEngine { Failed.IsCompleted: true } })
         {
+            LimitStop($"exiting, because the server could not be stopped in time: {await server._restart.Requested}");
             return !stopping.IsCancellationRequested;
         }
 
@@ -163,8 +165,14 @@ internal sealed partial class GranaryServer : IAsyncDisposable
 
         return false;
 
-        // A stop after a failure has the same time limit as one after a signal.
         ServerFailedException Failure(string cause)
+        {
+            LimitStop(cause);
+            return new ServerFailedException(cause);
+        }
+
+        // Every stop has the same time limit as one after a signal.
+        void LimitStop(string cause)
         {
             watchdog.Token.Register(() =>
             {
@@ -172,7 +180,6 @@ internal sealed partial class GranaryServer : IAsyncDisposable
                 Environment.Exit(ServerFailedException.ExitCode);
             });
             watchdog.CancelAfter(ExitTimeout);
-            return new ServerFailedException(cause);
         }
     }
 

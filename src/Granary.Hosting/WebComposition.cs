@@ -63,6 +63,8 @@ internal static class WebComposition
         if (options.Engine == Engine.Raft)
         {
             builder.Services.AddSingleton(peer!).AddHostedService<AdvertisedNameWatch>();
+            builder.Services.AddOptions<LoggerFilterOptions>().Configure<QuietSiloStop>(static (filters, quiet) => quiet.AddTo(filters));
+            builder.Services.AddSingleton(new QuietSiloStop(options.LogLevel));
         }
 
         builder.Services.AddSingleton<IClusterGrowth>(new ClusterGrowth(options, restart, isProgram));

@@ -26,9 +26,9 @@ internal static partial class Witness
         }
 
         var directory = DataDirectory.Open(options.EffectiveDataDirectory);
-        if (Directory.Exists(directory.Store) || directory.HasLog)
+        if (directory.Raft.Exists ? !directory.Raft.IsOfWitness : Directory.Exists(directory.Store) || directory.HasLog)
         {
-            throw new SettingsException($"{directory.Path} holds a store, which a witness does not have: remove --witness, or choose an empty data directory");
+            throw new SettingsException($"{directory.Path} belongs to a server with a store, which a witness does not have: remove --witness, or choose an empty data directory");
         }
 
         using var held = DirectoryLock.Take(directory.Path);

@@ -1,3 +1,4 @@
+using System.Diagnostics;
 using System.Diagnostics.Metrics;
 using Granary.Replication.Engines;
 using Granary.Replication.Raft.Membership;
@@ -18,6 +19,7 @@ namespace Granary.Replication.Raft;
 public sealed class RaftEngine : IClusterEngine, IReplicaSource
 {
     private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(20);
+    private static readonly TimeSpan LeaderWait = TimeSpan.FromMilliseconds(500);
 
     private readonly RaftMember _member;
     private readonly ILogger _logger;
@@ -61,13 +63,6 @@ public sealed class RaftEngine : IClusterEngine, IReplicaSource
         }
 
         var identity = options.Directory.ReadIdentity();
-        if (identity.IsWitness != options.IsWitness)
-        {
-            throw new EngineFailedException(
-                $"this data directory belongs to {(identity.IsWitness ? "a witness: set --witness" : "a member with a replica: remove --witness")}. " +
-                "To change the kind of a member, remove it and add it again with an empty data directory");
-        }
-
         var log = options.Directory.OpenLog(options.Journal, logger);
         RaftMember member;
         try
@@ -118,16 +113,24 @@ public sealed class RaftEngine : IClusterEngine, IReplicaSource
     public void WaitUntilJoined(CancellationToken cancellationToken) => WaitUntil(
         () => IsInTouch && (_member.Log.Voters.Ids.Contains(MemberId) || _member.Self is { IsLearner: true }), cancellationToken);
 
-    /// <remarks>It waits for a leader, because only that tells whether the log continues from the store.</remarks>
-    public void Seed(IStore store, bool fromScratch, CancellationToken cancellationToken) => WaitUntil(
-        () =>
-        {
-            var isInTouch = IsInTouch;
-            var needed = EntryPayload.SummaryOf(_member.Log.Base).LastRecord;
-            _member.Fetcher.Load(store, cancellationToken);
-            return isInTouch && _member.Fetcher.Require(needed, _member.News.Leader.MemberId) && _member.Stored.Durable >= needed;
-        },
-        cancellationToken);
+    /// <remarks>
+    /// Only the leader can tell whether the log continues from the store, so this waits for it briefly, which saves a restart. It must not wait for long: the
+    /// leader may be unable to commit until another member has fetched this one's replica.
+    /// </remarks>
+    public void Seed(IStore store, bool fromScratch, CancellationToken cancellationToken)
+    {
+        var start = Stopwatch.GetTimestamp();
+        WaitUntil(
+            () =>
+            {
+                var isSettled = IsInTouch || (_member.Fetcher.Fetching.IsCompleted && Stopwatch.GetElapsedTime(start) > LeaderWait);
+                var last = _member.Log.Base;
+                var needed = EntryPayload.SummaryOf(last).LastRecord;
+                _member.Fetcher.Load(store, cancellationToken);
+                return last.Index > 0 && _member.Fetcher.Require(needed, _member.News.Leader.MemberId) && _member.Stored.Durable >= needed && isSettled;
+            },
+            cancellationToken);
+    }
 
     public void CatchUp(Follower follower, CancellationToken cancellationToken) => _records!.CatchUp(cancellationToken);
 

@@ -29,7 +29,12 @@ internal sealed class RaftMember : IAsyncDisposable
         View = new ClusterView(log, identity.Cluster);
         News = new LeaderNews(log);
         _gate = new PeerGate(options, identity, View, Outcome);
-        RaftOptions = new RaftOptions(Id, options.Times) { IsReluctant = options.IsWitness, ShortestElectionTimeout = _gate.ShortestElectionTimeout };
+        RaftOptions = new RaftOptions(Id, options.Times)
+        {
+            IsReluctant = options.IsWitness,
+            ElectionTimeoutOf = _gate.ElectionTimeoutOf,
+            PreviousElectionTimeout = TimeSpan.FromMilliseconds(identity.ElectionTimeoutMilliseconds),
+        };
         Client = new PeerClient(_gate, options, logger);
         Transport = new NetworkTransport(Client, News);
         State = new ClusterStateClient(this);
@@ -91,6 +96,10 @@ internal sealed class RaftMember : IAsyncDisposable
     public async Task Start(CancellationToken cancellationToken)
     {
         ClusterVersion.Require(View.Known.Version);
+        var storing = Outcome.Run(StoreElectionTimeout);
+        _background.Add(storing);
+        await (Options.Times.LeaseTime > RaftOptions.PreviousElectionTimeout ? storing : Task.CompletedTask);
+        Outcome.ThrowIfFailed();
 
         // The library logs each failed request, several times a second. The engine logs the changes that matter instead.
         var node = _node = await RaftNode.Start(Log, RaftOptions, Transport, Fetcher, NullLogger.Instance, cancellationToken);
@@ -127,6 +136,17 @@ internal sealed class RaftMember : IAsyncDisposable
         Client.Dispose();
         Log.Dispose();
         News.Dispose();
+    }
+
+    // The stored timeout must cover every promise in force: a longer one is stored before the first promise, and a shorter one after the last long promise.
+    private async Task StoreElectionTimeout(CancellationToken stopping)
+    {
+        var (previous, current) = (RaftOptions.PreviousElectionTimeout, Options.Times.LeaseTime);
+        if (current != previous)
+        {
+            await Task.Delay(current < previous ? previous : TimeSpan.Zero, stopping);
+            Options.Directory.WriteIdentity(new Identity(Identity) { ElectionTimeoutMilliseconds = (long)current.TotalMilliseconds });
+        }
     }
 
     private async Task Register(CancellationToken stopping)

@@ -13,11 +13,13 @@ public static class RaftMetrics
     {
         var meter = meters.Create(MeterName);
         meter.CreateObservableGauge("granary.raft.voters", () => member.Log.Voters.Ids.Count, description: "Members that vote, including witnesses.");
+        meter.CreateObservableGauge(
+            "granary.raft.silos", () => member.View.Known.Silos.Count(static silo => silo.Status == (int)SiloStatus.Active), description: "Active silos in Orleans' membership table.");
         meter.CreateObservableGauge("granary.raft.log.bytes", () => member.Log.SizeBytes, description: "Size of the Raft entries that this member keeps in memory.");
         meter.CreateObservableGauge(
-            "granary.raft.member.active",
-            () => OfOthers(member, static (seat, id) => seat.Term.IsActive(id) ? 1 : 0),
-            description: "On the leader: 1 if another member has responded within the election timeout, otherwise 0.");
+            "granary.raft.active_voters",
+            () => member.Leadership.Seat is { } seat ? member.Log.Voters.Ids.Count(id => id == member.Id || seat.Term.IsActive(id)) : 0,
+            description: "On the leader: voters that have responded within the election timeout, including itself. Otherwise 0.");
         meter.CreateObservableGauge(
             "granary.raft.member.lag",
             () => OfOthers(member, (seat, id) => Math.Max(0, member.Log.CommitIndex - seat.Term.MatchOf(id))),

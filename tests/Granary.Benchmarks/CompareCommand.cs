@@ -115,16 +115,19 @@ internal static class CompareCommand
     public static Command CreateFailover()
     {
         var kills = new Option<int>("--kills") { Description = "The number of times to kill the leader.", DefaultValueFactory = _ => 20 };
-        return MeasuringCommand.Create("failover", "Compare the pause after the leader is killed: three members on PostgreSQL, and three etcd members.", [kills], (parsed, quick, report, cancellationToken) =>
-            new FailoverComparison(quick ? Math.Min(4, parsed.GetValue(kills)) : parsed.GetValue(kills), report).Run(cancellationToken));
+        var engine = EngineOption();
+        var orderly = new Option<bool>("--orderly") { Description = "Stop the leader with SIGTERM instead of SIGKILL." };
+        return MeasuringCommand.Create("failover", "Compare the pause after the leader of three members is killed, with etcd's.", [kills, engine, orderly], (parsed, quick, report, cancellationToken) =>
+            new FailoverComparison(quick ? Math.Min(4, parsed.GetValue(kills)) : parsed.GetValue(kills), parsed.GetValue(engine), parsed.GetValue(orderly), report).Run(cancellationToken));
     }
 
     public static Command CreateCluster()
     {
         var rounds = RoundsOption();
         var join = new Option<int?>("--join-keys") { Description = "The number of keys in the store that a new member joins; 0 omits the join. [default: 1000000, or 100000 with --quick]" };
-        return MeasuringCommand.Create("cluster", "Compare three members on PostgreSQL with three etcd members.", [rounds, join], (parsed, quick, report, cancellationToken) =>
-            new ClusterComparison(Options(quick, parsed.GetValue(rounds)), parsed.GetValue(join) ?? (quick ? 100_000 : 1_000_000), report).Run(cancellationToken));
+        var engine = EngineOption();
+        return MeasuringCommand.Create("cluster", "Compare three members with three etcd members.", [rounds, join, engine], (parsed, quick, report, cancellationToken) =>
+            new ClusterComparison(Options(quick, parsed.GetValue(rounds)), parsed.GetValue(engine), parsed.GetValue(join) ?? (quick ? 100_000 : 1_000_000), report).Run(cancellationToken));
     }
 
     public static Command CreateBudget() =>
@@ -192,4 +195,6 @@ internal static class CompareCommand
         Duration = TimeSpan.FromSeconds(5),
         RestartKeys = quick ? 200_000 : 1_000_000,
     };
+
+    private static Option<ClusterEngine> EngineOption() => new("--engine") { Description = "Granary's engine.", DefaultValueFactory = _ => ClusterEngine.Raft };
 }

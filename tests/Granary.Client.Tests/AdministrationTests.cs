@@ -161,7 +161,7 @@ public sealed class AdministrationTests
     public async Task An_etcd_that_leads_is_found_and_hands_over()
     {
         // Long timeouts prevent spontaneous elections on a busy machine.
-        await using var group = await EtcdGroup.Start(3, Stop, "--heartbeat-interval=500", "--election-timeout=5000");
+        await using var group = await RaftGroup.Start(Product.Etcd, 3, Stop, "--heartbeat-interval=500", "--election-timeout=5000");
         await HandsOver(group.Servers);
     }
 
@@ -169,7 +169,7 @@ public sealed class AdministrationTests
     [Trait(Tier.Name, Tier.Full)]
     public async Task A_Granary_that_leads_is_found_and_hands_over()
     {
-        await using var group = await PostgresGroup.Start(3, hasWires: false, diskMebibytes: null, Stop, "--election-timeout=10000");
+        await using var group = await RaftGroup.Start(Product.Granary, 3, Stop, "--election-timeout=10000");
         await HandsOver(group.Servers);
     }
 

@@ -139,6 +139,7 @@ public sealed class ViewsTests(Browser browser) : ConsoleTest(browser)
         await Put(("k", "2"));
         var page = await Open("#/cluster");
         await Assertions.Expect(page.GetByRole(AriaRole.Row).Nth(1)).ToContainTextAsync("leader");
+        await Assertions.Expect(page.GetByRole(AriaRole.Cell, new() { Name = "none", Exact = true })).ToBeVisibleAsync();
         await Button(page, "Compact").ClickAsync();
         await Button(Dialog(page), "Compact").ClickAsync();
         await Assertions.Expect(Dialog(page)).ToHaveCountAsync(0);

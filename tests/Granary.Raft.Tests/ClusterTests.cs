@@ -94,6 +94,55 @@ public sealed class ClusterTests
     }
 
     [Fact]
+    public async Task A_follower_whose_log_has_the_base_fetches_no_snapshot()
+    {
+        await using var cluster = new SimulatedCluster(3);
+        await Prepare(cluster, 1, log => log.Accept(2, [new RaftEntry(1, EntryKind.Data, default), new RaftEntry(1, EntryKind.Data, default)]));
+        await cluster.Start(1);
+        var log = cluster.ProcessOf(1)!.Log;
+        Assert.True((await cluster.Network.Deliver(1, new RaftRequest.Snapshot(From: 2, Term: 2, log.Base with { Index = 3 }))).IsAccepted);
+        Assert.Equal((1, 3), (log.Base.Index, log.CommitIndex));
+    }
+
+    // The election timeout exceeds the time for which the test waits.
+    [Fact]
+    public async Task A_leader_that_resigns_is_succeeded_without_the_election_timeout()
+    {
+        await using var cluster = new SimulatedCluster(5) { Times = new() { LeaseTime = TimeSpan.FromMinutes(10) } };
+        await cluster.StartAll();
+        for (var transfers = 0; transfers < 3; transfers++)
+        {
+            var (leader, _) = await cluster.Write();
+            var successor = (leader.Id % 5) + 1;
+            await leader.Term!.Resign(successor);
+            Assert.Equal(successor, (await cluster.Write()).Leader.Id);
+        }
+
+        Assert.Empty(cluster.Checker.Violations);
+    }
+
+    [Fact]
+    public async Task A_slow_follower_receives_the_rounds_that_it_missed_in_few_requests()
+    {
+        await using var cluster = new SimulatedCluster(3) { Times = new() { LeaseTime = TimeSpan.FromMinutes(10), HeartbeatInterval = TimeSpan.FromMilliseconds(500) } };
+        await cluster.StartAll();
+        var leader = await cluster.Converge();
+        var (slow, requests) = ((leader.Id % 3) + 1, 0);
+        var released = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
+        cluster.Network.BeforeDelivery = (to, request) =>
+            to == slow && request is RaftRequest.Append { Entries.Count: > 0 } && Interlocked.Increment(ref requests) > 0 ? released.Task : Task.CompletedTask;
+        for (var writes = 0; writes < 50; writes++)
+        {
+            await cluster.Write();
+        }
+
+        released.SetResult();
+        await cluster.Converge();
+        Assert.InRange(requests, 2, 5);
+        Assert.Empty(cluster.Checker.Violations);
+    }
+
+    [Fact]
     public async Task A_voter_that_has_not_heard_of_a_new_voter_votes_for_it()
     {
         await using var cluster = new SimulatedCluster(voters: 3, spares: 1);

@@ -58,7 +58,10 @@ public sealed class SafeguardTests
             Times = new() { LeaseTime = TimeSpan.FromSeconds(50) },
         };
         await cluster.Start(1);
-        Assert.Equal(!isInForce, (await cluster.Network.Deliver(1, new RaftRequest.Vote(From: 2, Term: 2, LastIndex: 1, LastTerm: 1))).IsAccepted);
+        Assert.True((await cluster.Network.Deliver(1, new RaftRequest.Append(From: 3, Term: 2, PreviousIndex: 1, PreviousTerm: 1, [], CommitIndex: 1))).IsAccepted);
+        await cluster.Crash(1);
+        await cluster.Start(1);
+        Assert.Equal(!isInForce, (await cluster.Network.Deliver(1, new RaftRequest.Vote(From: 2, Term: 3, LastIndex: 1, LastTerm: 1))).IsAccepted);
     }
 
     // A write must not succeed here, so the wait is bounded. Its length only decides how likely a missing safeguard is to show.
@@ -131,7 +134,7 @@ public sealed class SafeguardTests
         var victim = long.MaxValue;
         var released = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
         cluster.Network.BeforeDelivery = (to, request) =>
-            to == lagging && leader.Log.LastIndex < victim ? throw new IOException("down")
+            to == lagging && leader.Log.LastIndex < victim && request is not RaftRequest.Ping ? throw new IOException("down")
             : (to == lagging || slow.Contains(to)) && request is RaftRequest.Append append && append.PreviousIndex + append.Entries.Count >= victim ? released.Task
             : Task.CompletedTask;
 
@@ -139,7 +142,7 @@ public sealed class SafeguardTests
         var (_, index) = await cluster.Write();
         await cluster.Until("the leader has applied the write", () => leader.Applied >= index);
         await leader.Checkpoint();
-        await cluster.Until("the lagging follower has the state", () => cluster.ProcessOf(lagging)!.HasOrFetches(leader.Log.Base.Index, leader.Id));
+        await cluster.Until("the lagging follower has the state", () => cluster.ProcessOf(lagging)!.HasOrFetches(leader.Log.Base, leader.Id));
         victim = leader.Log.LastIndex + 1;
         await TryWriteBriefly(cluster, leader);
         released.SetResult();

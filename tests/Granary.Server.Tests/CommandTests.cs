@@ -38,8 +38,8 @@ public sealed class CommandTests : IDisposable
     [Theory]
     [InlineData("--no-such-flag=1", 2, "no-such-flag")]
     [InlineData("--max-txn-ops=many", 1, "--max-txn-ops: \"many\" is not a non-negative number")]
-    [InlineData("--engine=paper", 1, "--engine: \"paper\" is none of embedded, postgres, memory")]
-    [InlineData("--engine=memory --engine=paper", 1, "--engine: \"paper\" is none of embedded, postgres, memory")]
+    [InlineData("--engine=paper", 1, "--engine: \"paper\" is none of embedded, raft, postgres, memory")]
+    [InlineData("--engine=memory --engine=paper", 1, "--engine: \"paper\" is none of embedded, raft, postgres, memory")]
     [InlineData("--compaction-sleep-interval=10", 1, "--compaction-sleep-interval: \"10\" is not a duration")]
     [InlineData("--config-file=/nowhere/granary.yml", 1, "cannot read the configuration file /nowhere/granary.yml")]
     public async Task A_bad_flag_ends_it_with_a_line_that_names_it(string flags, int exitCode, string line)
@@ -50,8 +50,8 @@ public sealed class CommandTests : IDisposable
     }
 
     [Theory]
-    [InlineData("--initial-cluster", "one=http://127.0.0.1:2380,two=http://127.0.0.1:2381", "names 2 members")]
-    [InlineData("--force-new-cluster", "--pre-vote", "restore a snapshot")]
+    [InlineData("--discovery-srv", "example.com", "requests member discovery")]
+    [InlineData("--enable-v2", "--pre-vote", "version 2")]
     public async Task Flags_that_ask_for_another_system_end_it_before_anything_is_made(string flag, string next, string reason)
     {
         var (exitCode, output) = await Run(["--data-dir", Data, flag, next]);

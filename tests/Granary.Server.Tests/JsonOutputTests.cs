@@ -21,7 +21,7 @@ public sealed class JsonOutputTests : IDisposable
     [InlineData("--log-format=json --no-such-flag=1", 2, "no-such-flag")]
     [InlineData("serve --no-such-flag --log-format json", 2, "no-such-flag")]
     [InlineData("-log-format=json --max-txn-ops=many", 1, "--max-txn-ops: \"many\" is not a non-negative number")]
-    [InlineData("--log-format json --initial-cluster-state existing", 1, "asks to join a cluster")]
+    [InlineData("--log-format json --initial-cluster-state other", 1, "neither new nor existing")]
     [InlineData("--log-format json --config-file /nowhere/granary.yml", 1, "cannot read the configuration file /nowhere/granary.yml")]
     public async Task A_bad_flag_is_told_of_in_JSON(string flags, int exitCode, string words)
     {

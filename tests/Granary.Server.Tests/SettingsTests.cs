@@ -90,15 +90,12 @@ public sealed partial class SettingsTests : IDisposable
             .ToList();
         var actual = OfThePrograms.Select(name => (name, "supported"))
             .Concat(Flags.Effective.Where(flag => !flag.IsOwn).Select(flag => (flag.Name, "supported")))
-            .Concat(EtcdFlags.All.Select(flag => (flag.Name, (flag.Objection ?? flag.ObjectionAlone) is null ? "ignored" : "refused")));
+            .Concat(EtcdFlags.All.Select(flag => (flag.Name, flag.Objection is null ? "ignored" : "refused")));
         Assert.Equal(actual.Order(), reference.Order());
     }
 
     [Theory]
-    [InlineData("initial-cluster", "a=http://10.0.0.1:2380,b=http://10.0.0.2:2380,c=http://10.0.0.3:2380", "names 3 members (a, b, c)")]
-    [InlineData("initial-cluster-state", "existing", "asks to join a cluster")]
     [InlineData("initial-cluster-state", "other", "neither new nor existing")]
-    [InlineData("force-new-cluster", "true", "granary snapshot restore")]
     [InlineData("force-new-cluster", "perhaps", "neither true nor false")]
     [InlineData("discovery", "https://discovery.etcd.io/1", "requests member discovery")]
     [InlineData("discovery-srv", "example.com", "requests member discovery")]
@@ -120,6 +117,26 @@ public sealed partial class SettingsTests : IDisposable
             Assert.DoesNotContain('\n', refused.Message);
         }
     }
+
+    [Theory]
+    [InlineData("initial-cluster", "a=http://10.0.0.1:2380, b = http://10.0.0.2:2380/,", true)]
+    [InlineData("initial-cluster", "one=http://10.0.0.1:2380,one=http://10.0.0.2:2380", false)]
+    [InlineData("initial-cluster-state", "existing", true)]
+    [InlineData("initial-cluster-state", "new", false)]
+    [InlineData("force-new-cluster", "true", false)]
+    public void Several_members_or_an_existing_cluster_select_the_Raft_engine(string name, string value, bool isRaft) =>
+        Assert.All(Enum.GetValues<Source>(), source => Assert.Equal(isRaft ? Engine.Raft : Engine.Embedded, Read(source, name, value).Options.Engine));
+
+    [Theory]
+    [InlineData("initial-cluster: a=http://a:1,b=http://a:1", "http://a:1 occurs twice")]
+    [InlineData("initial-cluster: a=http://a:1,b", "\"b\" is not NAME=URL")]
+    [InlineData("initial-cluster: a=http://a:1,b=b", "\"b\" is not a URL")]
+    [InlineData("initial-cluster: a=http://a:1,b=http://b:1\nengine: memory", "asks for a member of a Raft cluster")]
+    [InlineData("witness: true\nengine: postgres", "asks for a member of a Raft cluster")]
+    [InlineData("force-new-cluster: true\nengine: postgres", "asks for a member of a Raft cluster")]
+    [InlineData("engine: raft\nlisten-peer-urls: unix://peer", "specify an address and a port")]
+    public void Cluster_settings_that_cannot_work_are_refused(string yaml, string reason) =>
+        Assert.Contains(reason, Assert.Throws<SettingsException>(() => ReadFile(yaml)).Message, StringComparison.Ordinal);
 
     [Fact]
     public void Members_that_share_a_log_may_be_started_as_those_of_an_etcd_are()
@@ -144,9 +161,6 @@ public sealed partial class SettingsTests : IDisposable
     }
 
     [Theory]
-    [InlineData("initial-cluster", "one=http://10.0.0.1:2380,one=http://10.0.0.2:2380")]
-    [InlineData("initial-cluster-state", "new")]
-    [InlineData("force-new-cluster", "false")]
     [InlineData("proxy", "off")]
     [InlineData("enable-v2", "false")]
     public void A_value_that_asks_for_nothing_of_the_kind_is_ignored_and_told_of(string name, string value)
@@ -230,7 +244,7 @@ public sealed partial class SettingsTests : IDisposable
         Assert.Null(options.CorsOrigins);
         Assert.Equal(TimeSpan.FromHours(2), options.PingInterval);
         Assert.Equal(
-            ["discovery-fallback", "initial-cluster-state", "force-new-cluster", "proxy", "proxy-failure-wait", "log-outputs", "socket-options"],
+            ["discovery-fallback", "proxy", "proxy-failure-wait", "log-outputs", "socket-options"],
             warnings.Select(warning => warning.Split(' ')[1]));
     }
 
@@ -244,7 +258,7 @@ public sealed partial class SettingsTests : IDisposable
         Assert.Contains(reason, Assert.Throws<SettingsException>(() => ReadFile(yaml)).Message, StringComparison.Ordinal);
 
     [Fact]
-    public void What_secures_members_is_ignored_where_there_is_one()
+    public void The_peer_flags_of_a_single_server_are_kept_for_its_growth()
     {
         // The flags with which kubeadm starts etcd.
         var warnings = new List<string>();
@@ -260,12 +274,9 @@ public sealed partial class SettingsTests : IDisposable
             ["experimental-initial-corrupt-check"] = "true",
             ["snapshot-count"] = "10000",
         };
-        Settings.Read(flags, null, new Dictionary<string, string>(), warnings.Add);
-        Assert.Equal(
-            ["--initial-cluster", "--peer-cert-file", "--peer-client-cert-auth", "--peer-key-file", "--peer-trusted-ca-file", "--snapshot-count"],
-            warnings.Select(static warning => warning.Split(' ')[0]).Order());
-
-        Assert.Contains("ignored", Assert.Single(ReadFile("peer-transport-security:\n  allowed-cn: [a, b]").Warnings), StringComparison.Ordinal);
+        var options = Settings.Read(flags, null, new Dictionary<string, string>(), warnings.Add);
+        Assert.Equal(["--snapshot-count"], warnings.Select(static warning => warning.Split(' ')[0]));
+        Assert.Equal((Engine.Embedded, flags["peer-cert-file"]), (options.Engine, options.PeerTls.CertificateFile));
     }
 
     private static IEnumerable<string> Known() =>

@@ -77,18 +77,19 @@ public sealed class RestoreFlagTests : SnapshotTest
     }
 
     [Fact]
-    public async Task Several_members_are_refused_and_one_is_told_how_to_serve()
+    public async Task Only_a_restore_of_several_members_makes_a_Raft_member()
     {
         var file = await Small();
         string[] Restore(string cluster) =>
             ["snapshot", "restore", file, "--data-dir", PathOf("data"), "--name", "x", "--initial-cluster", cluster, "--initial-advertise-peer-urls", "http://a:2380", "--initial-cluster-token", "t", "--wal-dir", "w"];
         var several = await Tool.Granary(Stop, Restore("x=http://a:2380,y=http://b:2380"));
-        Assert.Equal(1, several.ExitCode);
-        Assert.Contains("names 2 members", several.Error, StringComparison.Ordinal);
-        Assert.False(Directory.Exists(PathOf("data")));
+        MustSucceed(several);
+        Assert.Contains("a Raft journal", (await Tool.Granary(Stop, "check", PathOf("data"))).Output, StringComparison.Ordinal);
+        Directory.Delete(PathOf("data"), recursive: true);
 
         var one = await Tool.Granary(Stop, Restore("x=http://a:2380"));
         MustSucceed(one);
+        Assert.False(Directory.Exists(Path.Combine(PathOf("data"), "raft")));
         Assert.Contains("--wal-dir w has no meaning here", one.Error, StringComparison.Ordinal);
         Assert.Contains("--name x --initial-advertise-peer-urls http://a:2380", one.Error, StringComparison.Ordinal);
     }

@@ -17,16 +17,20 @@ public sealed class Server : IAsyncDisposable
     public const string SecurePeers = "(secure peers)";
 
     private const string ReadyWords = "ready to serve client requests";
+    private const string WitnessReadyWords = "ready to vote";
     private const int KeptLogLines = 20_000;
 
     // The number of members of every Granary whose test does not specify an engine. Each call goes to a random member.
     private static readonly int Silos = int.TryParse(Environment.GetEnvironmentVariable("GRANARY_TEST_SILOS"), CultureInfo.InvariantCulture, out var silos) ? silos : 1;
 
+    // Whether those members use the Raft engine instead of PostgreSQL.
+    private static readonly bool UsesRaft = Environment.GetEnvironmentVariable("GRANARY_TEST_ENGINE") == "raft";
+
     // The database in which each such Granary keeps its log, in its own schema, so that the same tests cover that engine. If none is
     // specified, a cluster uses a database started for this run.
     private static readonly Lazy<Task<string?>> Postgres = new(async () =>
         Environment.GetEnvironmentVariable("GRANARY_TEST_POSTGRES") is { Length: > 0 } named ? named
-        : Silos > 1 ? (await PostgresServer.StartForThisProcess()).ConnectionString()
+        : Silos > 1 && !UsesRaft ? (await PostgresServer.StartForThisProcess()).ConnectionString()
         : null);
 
     private static readonly string[] LackWords = ["missing native code", "Dynamic code generation is not supported", nameof(MissingMethodException)];
@@ -37,7 +41,7 @@ public sealed class Server : IAsyncDisposable
     private static readonly ConcurrentDictionary<Process, byte> Running = new();
 
     private readonly string _home = Directory.CreateTempSubdirectory("granary-test-").FullName;
-    private readonly string[] _flags;
+    private readonly List<string> _flags;
     private readonly int _port = LoopbackPorts.Take();
     private readonly int _peerPort = LoopbackPorts.Take();
     private readonly ConcurrentQueue<string> _log = new();
@@ -58,7 +62,7 @@ public sealed class Server : IAsyncDisposable
     {
         _first = first;
         Product = product;
-        _flags = flags;
+        _flags = [.. flags];
         Channel = Channels.To(Address);
     }
 
@@ -78,6 +82,12 @@ public sealed class Server : IAsyncDisposable
     public string Home => _home;
 
     public string DataDirectory => Path.Combine(_home, "data");
+
+    /// <summary>The flags of the next start. A later flag overrides an earlier one.</summary>
+    public IList<string> Flags => _flags;
+
+    /// <summary>A command that the next start runs Granary with, and that must replace itself with it; empty for none.</summary>
+    public string[] Launcher { get; set; } = [];
 
     /// <summary>Environment variables for the server, in addition to those of this process.</summary>
     public IDictionary<string, string> Variables { get; } = new Dictionary<string, string>();
@@ -121,10 +131,11 @@ public sealed class Server : IAsyncDisposable
     /// <exception cref="InvalidOperationException">The process exited before it was ready. The message includes its log.</exception>
     public async Task StartAgain(CancellationToken cancellationToken)
     {
+        var founders = StartFounders(cancellationToken);
         var ready = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
         var process = await Spawn(line =>
         {
-            if (line.Contains(ReadyWords, StringComparison.Ordinal))
+            if (line.Contains(ReadyWords, StringComparison.Ordinal) || line.Contains(WitnessReadyWords, StringComparison.Ordinal))
             {
                 ready.TrySetResult();
             }
@@ -141,6 +152,7 @@ public sealed class Server : IAsyncDisposable
             throw new InvalidOperationException($"{Product} {end}. Its log:\n{Log}");
         }
 
+        await founders;
         Channel.Dispose();
         Channel = Channels.ToAny([Address, .. await StartCompanions(cancellationToken)]);
     }
@@ -238,16 +250,30 @@ public sealed class Server : IAsyncDisposable
 
     private string Schema => Path.GetFileName((_first ?? this)._home).ToLowerInvariant().Replace('-', '_');
 
-    private async Task<IEnumerable<string>> StartCompanions(CancellationToken cancellationToken)
+    // No Raft member is ready alone, so the companions start with the first one.
+    private Task StartFounders(CancellationToken cancellationToken)
     {
-        if (await Database is null || _first is not null || _flags.Contains("--listen-client-urls"))
+        if (!UsesRaft || Product != Product.Granary || _first is not null || _companions.Count > 0 || _flags.Exists(static flag => flag.StartsWith("--engine", StringComparison.Ordinal) || flag == "--listen-client-urls"))
         {
-            return [];
+            return Task.CompletedTask;
         }
 
-        while (_companions.Count < Silos - 1)
+        _companions.AddRange(Enumerable.Range(1, Silos - 1).Select(_ => new Server(Product, [.. _flags], first: this)));
+        var cluster = string.Join(',', _companions.Select(static one => $"{one.MemberName}={one.PeerAddress}").Append($"{Name}={PeerAddress}"));
+        foreach (var member in _companions.Append(this))
         {
-            var companion = new Server(Product, _flags, first: this);
+            member._flags.InsertRange(0, [$"--initial-cluster={cluster}", $"--listen-peer-urls={member.PeerAddress}", "--election-timeout=10000"]);
+        }
+
+        return Task.WhenAll(_companions.Select(companion => companion.StartAgain(cancellationToken)));
+    }
+
+    private async Task<IEnumerable<string>> StartCompanions(CancellationToken cancellationToken)
+    {
+        var takesCompanions = await Database is not null && _first is null && !_flags.Contains("--listen-client-urls");
+        while (takesCompanions && _companions.Count < Silos - 1)
+        {
+            var companion = new Server(Product, [.. _flags], first: this);
             _companions.Add(companion);
             await companion.StartAgain(cancellationToken);
         }
@@ -316,8 +342,9 @@ public sealed class Server : IAsyncDisposable
         var arguments = start.ArgumentList;
         if (Product == Product.Granary)
         {
-            start.FileName = IsOnRuntime ? GranaryProgram.OnRuntime : GranaryProgram.UnderTest;
-            arguments.Add("serve");
+            string[] command = [.. Launcher, IsOnRuntime ? GranaryProgram.OnRuntime : GranaryProgram.UnderTest, "serve"];
+            start.FileName = command[0];
+            Array.ForEach(command[1..], arguments.Add);
         }
         else
         {

@@ -1,14 +1,19 @@
 using Granary.Testing;
 
 /// <summary>
-/// Crashes a process with an unhandled exception as soon as a file exists. It is loaded through DOTNET_STARTUP_HOOKS, which requires this
+/// Runs in a server before its own code, for <see cref="Crash"/> or <see cref="NextRelease"/>. It is loaded through DOTNET_STARTUP_HOOKS, which requires this
 /// class name and no namespace.
 /// </summary>
 internal static class StartupHook
 {
     public static void Initialize()
     {
-        var file = Environment.GetEnvironmentVariable(Crash.FileVariable)!;
+        if (Environment.GetEnvironmentVariable(Crash.FileVariable) is not { } file)
+        {
+            NextRelease.Emulate();
+            return;
+        }
+
         new Thread(() =>
         {
             while (!File.Exists(file))

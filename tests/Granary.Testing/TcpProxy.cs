@@ -18,6 +18,7 @@ public sealed class TcpProxy : IAsyncDisposable
     private readonly ConcurrentDictionary<Link, byte> _links = new();
     private readonly Task _accepting;
     private volatile Wire _wire = Wire.Whole;
+    private volatile int _silencedProcess;
 
     private TcpProxy(int target)
     {
@@ -78,6 +79,29 @@ public sealed class TcpProxy : IAsyncDisposable
         }
     }
 
+    /// <summary>Drops all data on the connections of one client process, until <see cref="EndSilence"/>.</summary>
+    public void Silence(int processId)
+    {
+        _silencedProcess = processId;
+        foreach (var link in _links.Keys)
+        {
+            link.IsSilent = ProcessSockets.IsOwner(processId, link.ClientPort, Port);
+        }
+    }
+
+    /// <summary>Ends any silence, and closes the connections that it affected, because the dropped data is not retransmitted.</summary>
+    public void EndSilence()
+    {
+        if (_wire == Wire.Silent)
+        {
+            Set(Wire.Cut);
+            Set(Wire.Whole);
+        }
+
+        _silencedProcess = 0;
+        _links.Keys.Where(static link => link.IsSilent).ToList().ForEach(static link => link.Close());
+    }
+
     public async ValueTask DisposeAsync()
     {
         await _stopping.CancelAsync();
@@ -104,8 +128,11 @@ public sealed class TcpProxy : IAsyncDisposable
 
     private async Task Serve(TcpClient client)
     {
-        var link = new Link(client, new TcpClient());
+        // Requests and responses are small, and must not wait for each other's acknowledgements.
+        client.NoDelay = true;
+        var link = new Link(client, new TcpClient { NoDelay = true });
         _links.TryAdd(link, 0);
+        link.IsSilent |= _silencedProcess is not 0 and var silenced && ProcessSockets.IsOwner(silenced, link.ClientPort, Port) && _silencedProcess != 0;
         try
         {
             await link.Server.ConnectAsync(IPAddress.Loopback, Target, _stopping.Token);
@@ -138,7 +165,7 @@ public sealed class TcpProxy : IAsyncDisposable
                     return;
                 }
 
-                for (var sent = 0; sent < count && _wire != Wire.Silent;)
+                for (var sent = 0; sent < count && _wire != Wire.Silent && !link.IsSilent;)
                 {
                     var piece = _wire == Wire.Trickling ? Math.Min(TricklingBytes, count - sent) : count - sent;
                     await to.WriteAsync(buffer.AsMemory(sent, piece), _stopping.Token);
@@ -156,8 +183,16 @@ public sealed class TcpProxy : IAsyncDisposable
         }
     }
 
-    private sealed record Link(TcpClient Client, TcpClient Server)
+    private sealed class Link(TcpClient client, TcpClient server)
     {
+        public TcpClient Client => client;
+
+        public TcpClient Server => server;
+
+        public int ClientPort { get; } = ((IPEndPoint)client.Client.RemoteEndPoint!).Port;
+
+        public bool IsSilent { get; set; }
+
         public void Close()
         {
             Client.Dispose();

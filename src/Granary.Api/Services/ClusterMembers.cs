@@ -34,6 +34,12 @@ internal sealed class ClusterMembers(Replica replica, RoleLoop roles, IMemberReg
         return [.. directory.LastKnown.Select(AsEtcd)];
     }
 
+    public async Task<IReadOnlyList<(ulong Id, long Index)>> AppliedIndexes(CancellationToken cancellationToken)
+    {
+        var responses = await Task.WhenAll(directory.LastKnown.Select(async member => (member.Id, Index: await AppliedIndex(member, cancellationToken))));
+        return [.. responses.Where(static response => response.Index is not null).Select(static response => (response.Id, response.Index!.Value))];
+    }
+
     public async Task<Member> Add(IReadOnlyList<string> peerUrls, bool isLearner) => AsEtcd(await OrTimeout(registry.Add(peerUrls, isLearner ? options.MaxLearners : null)));
 
     public Task SetPeerUrls(ulong id, IReadOnlyList<string> peerUrls, Caller caller) => OrTimeout(registry.SetPeerUrls(id, peerUrls));
@@ -41,7 +47,7 @@ internal sealed class ClusterMembers(Replica replica, RoleLoop roles, IMemberReg
     public async Task Promote(ulong id, CancellationToken cancellationToken)
     {
         var learner = (await OrTimeout(registry.List())).FirstOrDefault(member => member.Id == id && member.IsLearner);
-        EtcdException.ThrowIf(learner is null || await IsInSync(learner, cancellationToken) ? null : EtcdError.LearnerNotReady);
+        EtcdException.ThrowIf(learner is null || await AppliedIndex(learner, cancellationToken) >= InSync * replica.State.AppliedIndex ? null : EtcdError.LearnerNotReady);
         await OrTimeout(registry.Promote(id));
     }
 
@@ -77,7 +83,7 @@ internal sealed class ClusterMembers(Replica replica, RoleLoop roles, IMemberReg
         }
     }
 
-    private async Task<bool> IsInSync(RegisteredMember learner, CancellationToken cancellationToken) =>
-        learner.Silo.Length > 0
-        && await replicas.Ask<long?>(learner.Silo, static async (replica, token) => await replica.AppliedIndex(token), ReplicaTimeout, cancellationToken) >= InSync * replica.State.AppliedIndex;
+    private async Task<long?> AppliedIndex(RegisteredMember member, CancellationToken cancellationToken) => member.Silo.Length == 0
+        ? null
+        : await replicas.Ask<long?>(member.Silo, static async (replica, token) => await replica.AppliedIndex(token), ReplicaTimeout, cancellationToken);
 }

@@ -12,6 +12,9 @@ internal interface IMembers
     /// <param name="mustBeCurrent">False if the last known list is acceptable while the registry is unavailable or slow.</param>
     Task<IReadOnlyList<Member>> List(bool mustBeCurrent);
 
+    /// <summary>Returns the applied index of each member with a replica that responds in time.</summary>
+    Task<IReadOnlyList<(ulong Id, long Index)>> AppliedIndexes(CancellationToken cancellationToken);
+
     /// <summary>Adds a member that is yet to be started, with one of its peer URLs.</summary>
     Task<Member> Add(IReadOnlyList<string> peerUrls, bool isLearner);
 

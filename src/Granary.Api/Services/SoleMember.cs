@@ -25,6 +25,9 @@ internal sealed class SoleMember(Replica replica, ICommitLog log, LocalMember me
         return Task.FromResult<IReadOnlyList<Member>>(_added is { } added ? [.. new[] { self, added }.OrderBy(static one => one.ID)] : [self]);
     }
 
+    public Task<IReadOnlyList<(ulong Id, long Index)>> AppliedIndexes(CancellationToken cancellationToken) =>
+        Task.FromResult<IReadOnlyList<(ulong, long)>>([(member.Id, replica.State.AppliedIndex)]);
+
     public Task<Member> Add(IReadOnlyList<string> peerUrls, bool isLearner)
     {
         lock (_gate)

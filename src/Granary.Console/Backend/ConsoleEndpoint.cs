@@ -6,8 +6,8 @@ using Microsoft.Net.Http.Headers;
 namespace Granary.WebConsole;
 
 /// <summary>
-/// Serves the web console under /console: its files, a few settings, the folders of its tree and the statistics of the last hour. Everything else goes through
-/// the gateway, with the permissions of the signed-in user.
+/// Serves the web console under /console: its files, a few settings, the folders of its tree, the members' lag and the statistics of the last hour.
+/// Everything else goes through the gateway, with the permissions of the signed-in user.
 /// </summary>
 internal sealed class ConsoleEndpoint
 {
@@ -26,6 +26,7 @@ internal sealed class ConsoleEndpoint
     private readonly IReadOnlyDictionary<string, ConsoleFile> _files = ConsoleBundle.Read();
     private readonly HistoryEndpoint? _history;
     private readonly ChildrenEndpoint? _children;
+    private readonly LagEndpoint? _lag;
     private readonly GrainDashboardEndpoint? _dashboard;
     private readonly string _settings;
     private readonly string? _missing;
@@ -34,8 +35,11 @@ internal sealed class ConsoleEndpoint
     /// <param name="history">The endpoint for the last hour's metrics, if they are kept.</param>
     /// <param name="children">The endpoint for the tree's folders, if it is enabled.</param>
     /// <param name="dashboard">The Orleans dashboard, if it is enabled.</param>
-    public ConsoleEndpoint(ConsoleOptions options, HistoryEndpoint? history = null, ChildrenEndpoint? children = null, GrainDashboardEndpoint? dashboard = null)
+    /// <param name="lag">The endpoint for the members' lag, if it is enabled.</param>
+    public ConsoleEndpoint(
+        ConsoleOptions options, HistoryEndpoint? history = null, ChildrenEndpoint? children = null, GrainDashboardEndpoint? dashboard = null, LagEndpoint? lag = null)
     {
+        _lag = lag;
         _dashboard = dashboard;
         _history = history;
         _children = children;
@@ -87,6 +91,12 @@ internal sealed class ConsoleEndpoint
         if (path == "/" + ChildrenEndpoint.Path && _children is not null)
         {
             await _children.Serve(context);
+            return;
+        }
+
+        if (path == "/" + LagEndpoint.Path && _lag is not null)
+        {
+            await _lag.Serve(context);
             return;
         }
 

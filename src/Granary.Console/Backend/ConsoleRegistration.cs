@@ -19,6 +19,7 @@ internal static class ConsoleRegistration
         services.AddSingleton<RangeRates>();
         services.AddSingleton<HistoryEndpoint>();
         services.AddSingleton<ChildrenEndpoint>();
+        services.AddSingleton<LagEndpoint>();
         services.AddHostedService<HistorySampler>();
         if (options.HasGrainDashboard)
         {

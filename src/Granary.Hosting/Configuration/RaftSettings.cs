@@ -25,7 +25,8 @@ internal sealed record RaftSettings
 
     public long LogBytes { get; init; } = RaftEngineOptions.DefaultLogBytes;
 
-    public bool NamesSeveralMembers => FlagValues.List(InitialCluster ?? "").DistinctBy(static member => member.Split('=')[0].Trim()).Count() > 1;
+    public bool NamesSeveralMembers => InitialCluster?.Split(',', StringSplitOptions.RemoveEmptyEntries | StringSplitOptions.TrimEntries)
+        .DistinctBy(static member => member.Split('=')[0].Trim()).Count() > 1;
 
     public static IReadOnlyList<string> PeerUrlsOf(ServerOptions options) => [.. options.AdvertisedPeerUrls.Select(static url => url.TrimEnd('/'))];
 

@@ -174,6 +174,11 @@ internal sealed partial class ServerStorage : IDisposable
     private async Task OpenOnRaft(DataDirectory directory, CancellationToken cancellationToken)
     {
         RefusePostgresMember(directory);
+        if (directory.Raft.IsOfWitness)
+        {
+            throw new SettingsException($"{directory.Path} belongs to a witness: set --witness. To give this member a replica, remove it and add it again with an empty data directory");
+        }
+
         if (directory.HasLog && !directory.Raft.Exists)
         {
             await GrowIntoCluster(directory, cancellationToken);

@@ -26,9 +26,13 @@ public sealed class RaftNode : IAsyncDisposable
         ArgumentOutOfRangeException.ThrowIfZero(options.MemberId);
         var promise = new VotePromise(options.Times.LeaseTime, options.Clock);
         var isAlone = log.Voters.Ids.SetEquals([options.MemberId]);
-        if (log.Safeguards.HasFlag(Safeguards.StartPromise))
+
+        // A member stores a leader's term before it responds, so one that is still in the founding term has promised nothing.
+        var isNew = log.LastIndex == 1 && log.Term == log.Base.Term;
+        if (!isNew && log.Safeguards.HasFlag(Safeguards.StartPromise))
         {
             promise.Renew();
+            promise.Extend(options.PreviousElectionTimeout);
         }
 
         // The library makes a sole voter the leader without a vote. If a second voter was being added, that one may be the leader and hold this member's promise.
@@ -40,7 +44,7 @@ public sealed class RaftNode : IAsyncDisposable
         var cluster = new LibraryCluster(LibraryState.Create(log, options), log, options, transport, promise, logger);
         try
         {
-            await cluster.Start(isAlone, cancellationToken);
+            await cluster.Start(isAlone, isNew, cancellationToken);
             return new RaftNode(log, options, cluster, new RequestHandler(cluster, log, promise, snapshots, options));
         }
         catch

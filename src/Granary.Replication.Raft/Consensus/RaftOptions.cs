@@ -14,8 +14,11 @@ public sealed record RaftOptions(ulong MemberId, ClusterTimes Times)
     /// <summary>Whether this member waits longer than the others before it campaigns.</summary>
     public bool IsReluctant { get; init; }
 
-    /// <summary>Returns the shortest election timeout of the members that have responded. It limits the leader lease, because their promises last only that long.</summary>
-    public Func<TimeSpan> ShortestElectionTimeout { get; init; } = () => Times.LeaseTime;
+    /// <summary>Returns the election timeout of a member that has responded. Its promise lasts only that long, which limits the leader lease.</summary>
+    public Func<ulong, TimeSpan> ElectionTimeoutOf { get; init; } = _ => Times.LeaseTime;
+
+    /// <summary>The election timeout of this member's previous process, whose promise may still be in force.</summary>
+    public TimeSpan PreviousElectionTimeout { get; init; }
 
     /// <summary>The clock of the leader lease, which must keep running while the machine is suspended.</summary>
     public TimeProvider Clock { get; init; } = BootClock.Instance;

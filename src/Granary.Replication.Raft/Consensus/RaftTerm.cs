@@ -136,11 +136,10 @@ public sealed class RaftTerm
         {
             while (true)
             {
-                var sentAt = _options.Clock.GetTimestamp();
+                var (sentAt, voters) = (_options.Clock.GetTimestamp(), _log.Voters);
                 await _cluster.ForceReplicationAsync(Lost);
                 Lost.ThrowIfCancellationRequested();
-                var shortfall = _options.Times.LeaseTime - _options.ShortestElectionTimeout();
-                _lease.Extend(sentAt - (long)(shortfall.TotalSeconds * _options.Clock.TimestampFrequency));
+                _lease.Extend(sentAt, voters.Ids.Union(_log.Voters.Ids).Select(_options.ElectionTimeoutOf).Append(_options.Times.LeaseTime).Min());
                 await Task.Delay(_options.Times.HeartbeatInterval, Lost);
             }
         }

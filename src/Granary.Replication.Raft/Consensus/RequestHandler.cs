@@ -87,6 +87,12 @@ internal sealed class RequestHandler(LibraryCluster cluster, RaftLog log, VotePr
 
     private async Task<RaftResponse> Install(RaftRequest.Snapshot request)
     {
+        // After a restart, the commit index can be far behind entries that the log has. They are enough, and a witness has no snapshot to give.
+        if (log.TermAt(request.Base.Index) == request.Base.Term)
+        {
+            return await Append(new RaftRequest.Append(request.From, request.Term, request.Base.Index, request.Base.Term, [], request.Base.Index));
+        }
+
         var isNeeded = request.Base.Index > log.CommitIndex;
         if (isNeeded && snapshots.HasOrFetches(request.Base, request.From))
         {

@@ -16,5 +16,8 @@ internal sealed class VotePromise(TimeSpan duration, TimeProvider clock)
     /// <summary>Ends the promise early, because the leader has given up its lease.</summary>
     public void Release() => Interlocked.Exchange(ref _until, 0);
 
-    public void Renew() => Interlocked.Exchange(ref _until, clock.GetTimestamp() + (long)(duration.TotalSeconds * clock.TimestampFrequency));
+    public void Renew() => Extend(duration);
+
+    /// <summary>Keeps the promise for at least a given time. Only one thread changes the promise at a time.</summary>
+    public void Extend(TimeSpan time) => Interlocked.Exchange(ref _until, Math.Max(_until, clock.GetTimestamp() + (long)(time.TotalSeconds * clock.TimestampFrequency)));
 }

@@ -24,7 +24,7 @@ internal sealed class LibraryCluster : RaftCluster<Peer>
     private readonly SemaphoreSlim _voterChange = new(1);
     private readonly Signal _votersApplied = new();
     private volatile VoterSet? _appliedVoters;
-    private Task _followingVoters = Task.CompletedTask;
+    private Task _background = Task.CompletedTask;
 
     [SetsRequiredMembers]
     public LibraryCluster(LibraryState state, RaftLog log, RaftOptions options, IRaftTransport transport, VotePromise promise, ILogger logger)
@@ -48,8 +48,9 @@ internal sealed class LibraryCluster : RaftCluster<Peer>
     private bool HasCurrentVoters => ReferenceEquals(_appliedVoters, _log.Voters);
 
     /// <param name="isAlone">Whether this member is the only voter. The library then makes it the leader of its old term, so a new term is started first.</param>
+    /// <param name="isNew">Whether this is a founder that has not heard of any election.</param>
     /// <param name="cancellationToken">A token that cancels the start.</param>
-    public async Task Start(bool isAlone, CancellationToken cancellationToken)
+    public async Task Start(bool isAlone, bool isNew, CancellationToken cancellationToken)
     {
         if (isAlone)
         {
@@ -59,13 +60,13 @@ internal sealed class LibraryCluster : RaftCluster<Peer>
         await ApplyVoters(cancellationToken);
         await StartAsync(cancellationToken);
         StartFollowing();
-        _followingVoters = Task.Run(FollowVoters, CancellationToken.None);
+        _background = Task.WhenAll(Task.Run(FollowVoters, CancellationToken.None), isNew && !_options.IsReluctant ? CampaignAsFounder() : Task.CompletedTask);
     }
 
     public async Task Stop()
     {
         await StopAsync(CancellationToken.None);
-        await _followingVoters;
+        await _background;
         await DisposeAsync();
     }
 
@@ -207,6 +208,29 @@ internal sealed class LibraryCluster : RaftCluster<Peer>
     }
 
     private Peer NewPeer(ulong member) => new(this, _log, member, _options, member == _options.MemberId ? null : NewLink(member));
+
+    // A new cluster has no leader whose timeout it must wait for. The pauses grow with each failed election, so that one on slow disks can finish.
+    private async Task CampaignAsFounder()
+    {
+        try
+        {
+            while (true)
+            {
+                var term = _log.Term;
+                await Task.Delay(_options.Times.HeartbeatInterval * (1 + (2 * Random.Shared.NextDouble())) * (1 + term - _log.Base.Term), LifecycleToken);
+                if (_log.LastIndex > 1)
+                {
+                    return;
+                }
+
+                await (_log.Term == term && MayCampaign ? CampaignNow() : Task.CompletedTask);
+            }
+        }
+        catch (OperationCanceledException)
+        {
+            // The node is stopping.
+        }
+    }
 
     // In the background, because the library commits a follower's entries under the lock that a change of its member list needs.
     private async Task FollowVoters()

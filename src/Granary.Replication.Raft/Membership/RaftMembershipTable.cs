@@ -3,6 +3,7 @@ using System.Globalization;
 using Granary.Replication.Engines;
 using Granary.Replication.Raft.Wire;
 using Microsoft.Extensions.Hosting;
+using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Options;
 using Orleans.Configuration;
 using Orleans.Runtime;
@@ -13,16 +14,18 @@ namespace Granary.Replication.Raft.Membership;
 /// <remarks>
 /// Silos write no heartbeats, which would be log entries. Orleans uses them to skip dead silos when it joins; here a joining silo asks the members instead.
 /// </remarks>
-internal sealed class RaftMembershipTable : IMembershipTable
+internal sealed partial class RaftMembershipTable : IMembershipTable
 {
     private readonly RaftMember _member;
+    private readonly ILogger _logger;
     private readonly string _silo;
     private readonly CancellationToken _stopping;
-    private volatile bool _hasFailedWhileStopping;
+    private bool _hasFailedWhileStopping;
 
-    public RaftMembershipTable(RaftMember member, ILocalSiloDetails silo, IOptions<ClusterMembershipOptions> options, IHostApplicationLifetime lifetime)
+    public RaftMembershipTable(
+        RaftMember member, ILocalSiloDetails silo, IOptions<ClusterMembershipOptions> options, IHostApplicationLifetime lifetime, ILogger<RaftEngine> logger)
     {
-        (_member, _stopping) = (member, lifetime.ApplicationStopping);
+        (_member, _stopping, _logger) = (member, lifetime.ApplicationStopping, logger);
         member.Silo = _silo = silo.SiloAddress.ToParsableString();
 
         // Orleans retries each status update of a stopping silo for as long as it would retry a join, and ignores the host's shutdown timeout.
@@ -33,6 +36,8 @@ internal sealed class RaftMembershipTable : IMembershipTable
 
     public async Task InitializeMembershipTableAsync(bool tryInitTableVersion, CancellationToken cancellationToken)
     {
+        // A process that the cluster refuses must not retire the member's silo.
+        await _member.Registered.WaitAsync(cancellationToken);
         while (true)
         {
             try
@@ -61,6 +66,9 @@ internal sealed class RaftMembershipTable : IMembershipTable
     public Task<bool> UpdateRow(MembershipEntry entry, string etag, TableVersion tableVersion) => Write(entry, etag, tableVersion);
 
     public Task UpdateIAmAlive(MembershipEntry entry) => Task.CompletedTask;
+
+    [LoggerMessage(33, LogLevel.Information, "The cluster has no leader, so this member stops without notifying the other silos.")]
+    private static partial void LogLeavesSilently(ILogger logger);
 
     private static string Etag(int version) => version.ToString(CultureInfo.InvariantCulture);
 
@@ -127,7 +135,11 @@ internal sealed class RaftMembershipTable : IMembershipTable
         }
         catch (EngineUnavailableException) when (isStopping)
         {
-            _hasFailedWhileStopping = true;
+            if (!Interlocked.Exchange(ref _hasFailedWhileStopping, true))
+            {
+                LogLeavesSilently(_logger);
+            }
+
             throw;
         }
     }

@@ -19,7 +19,7 @@ internal sealed class PeerGate(RaftEngineOptions options, Identity identity, Clu
         Refusal = refusal,
     };
 
-    public TimeSpan ShortestElectionTimeout() => _hellos.Values.Select(static hello => TimeSpan.FromMilliseconds(hello.ElectionTimeoutMilliseconds)).Append(options.Times.LeaseTime).Min();
+    public TimeSpan ElectionTimeoutOf(ulong member) => _hellos.TryGetValue(member, out var hello) ? TimeSpan.FromMilliseconds(hello.ElectionTimeoutMilliseconds) : options.Times.LeaseTime;
 
     /// <summary>The URLs to try for a member. Those that it has stated itself cover a member that this one's log does not have yet.</summary>
     public IReadOnlyList<string> UrlsOf(ulong member) => [.. (view.Latest.Find(member)?.PeerUrls ?? []).Union(_hellos.GetValueOrDefault(member)?.PeerUrls ?? [])];

@@ -19,21 +19,23 @@ internal sealed partial class PeerServer(PeerGate gate, IPeerSecurity? security,
         handshake.CancelAfter(HandshakeTimeout);
         using var connection = await PeerConnection.Accept(socket, security, handshake.Token);
         var other = connection.Remote;
-        var isMember = other.MemberId != 0;
-        var refusal = isMember ? gate.Admit(other) : Refusal.None;
+        var refusal = other.MemberId == 0 ? Refusal.None : gate.Admit(other);
         await connection.Send(gate.NewHello(refusal), handshake.Token);
         try
         {
+            if (other.MemberId == 0)
+            {
+                // A process that is not a member yet may only ask for the cluster state.
+                await connection.Send((await handle(0, new PeerRequest { Discover = new Empty() }, stopping))!, handshake.Token);
+                return;
+            }
+
             while (refusal == Refusal.None)
             {
                 var request = await connection.Receive(PeerRequest.Parser, stopping);
-                if (!isMember && request.BodyCase != PeerRequest.BodyOneofCase.Discover)
-                {
-                    return;
-                }
 
                 // The member may have been removed since it connected.
-                refusal = isMember ? gate.Check(other) : Refusal.None;
+                refusal = gate.Check(other);
                 if ((refusal == Refusal.None ? await handle(other.MemberId, request, stopping) : new PeerResponse { Refusal = refusal }) is { } response)
                 {
                     await connection.Send(response, stopping);

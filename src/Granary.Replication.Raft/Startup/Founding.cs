@@ -146,7 +146,6 @@ public static partial class Founding
         try
         {
             using var connection = await PeerConnection.Connect(url, new Hello(), options.Security, deadline.Token);
-            await connection.Send(new PeerRequest { Discover = new Empty() }, deadline.Token);
             return ((await connection.Receive(PeerResponse.Parser, deadline.Token)).State, null);
         }
         catch (Exception exception) when (PeerConnection.IsFailure(exception))

@@ -24,19 +24,15 @@ public sealed class RaftDirectory(string path)
     /// <summary>Whether a single server has accepted a second member, and must become a member of a cluster itself.</summary>
     public bool HasAddedMember => File.Exists(AddedMemberPath);
 
+    /// <summary>Whether the directory is that of a witness.</summary>
+    public bool IsOfWitness => Exists && ReadIdentity().IsWitness;
+
     internal string SnapshotPath => System.IO.Path.Combine(path, "snapshot");
 
     private string AddedMemberPath => path + ".added";
 
-    private string Parent => System.IO.Path.GetDirectoryName(path)!;
-
     /// <summary>Durably records the member that a single server has accepted.</summary>
-    public void WriteAddedMember(RegisteredMember member)
-    {
-        Write(AddedMemberPath + ".new", new MemberRow { Id = member.Id, PeerUrls = { member.PeerUrls }, IsLearner = member.IsLearner });
-        File.Move(AddedMemberPath + ".new", AddedMemberPath, overwrite: true);
-        DiskLogFiles.Instance.SyncDirectory(Parent);
-    }
+    public void WriteAddedMember(RegisteredMember member) => Write(AddedMemberPath, new MemberRow { Id = member.Id, PeerUrls = { member.PeerUrls }, IsLearner = member.IsLearner });
 
     /// <summary>Verifies the identity and the journal without changing them, and returns the number of the journal's records.</summary>
     public long Check()
@@ -68,7 +64,7 @@ public sealed class RaftDirectory(string path)
 
         DiskLogFiles.Instance.SyncDirectory(unfinished);
         Directory.Move(unfinished, path);
-        DiskLogFiles.Instance.SyncDirectory(Parent);
+        DiskLogFiles.Instance.SyncDirectory(System.IO.Path.GetDirectoryName(path)!);
     }
 
     /// <exception cref="UnsupportedFormatException">A newer release wrote the directory.</exception>
@@ -77,6 +73,8 @@ public sealed class RaftDirectory(string path)
         var identity = Read(System.IO.Path.Combine(path, IdentityName), Identity.Parser);
         return identity.Format <= Format ? identity : throw UnsupportedFormatException.Newer(path, $"Raft format {identity.Format}");
     }
+
+    internal void WriteIdentity(Identity identity) => Write(System.IO.Path.Combine(path, IdentityName), identity);
 
     internal RaftLog OpenLog(Func<string, SegmentLogOptions> journal, ILogger logger)
     {
@@ -92,9 +90,14 @@ public sealed class RaftDirectory(string path)
     private static void Write(string file, IMessage message)
     {
         var bytes = message.ToByteArray();
-        using var stream = PrivateFiles.Open(file, new FileStreamOptions { Mode = FileMode.Create, Access = FileAccess.Write });
-        stream.Write([.. BitConverter.GetBytes(Crc32C.Compute(bytes)), .. bytes]);
-        stream.Flush(flushToDisk: true);
+        using (var stream = PrivateFiles.Open(file + ".new", new FileStreamOptions { Mode = FileMode.Create, Access = FileAccess.Write }))
+        {
+            stream.Write([.. BitConverter.GetBytes(Crc32C.Compute(bytes)), .. bytes]);
+            stream.Flush(flushToDisk: true);
+        }
+
+        File.Move(file + ".new", file, overwrite: true);
+        DiskLogFiles.Instance.SyncDirectory(System.IO.Path.GetDirectoryName(file)!);
     }
 
     private static T Read<T>(string file, MessageParser<T> parser)

@@ -14,8 +14,13 @@ internal sealed class PeerLink(IRaftTransport transport, ulong self, ulong membe
     private const double MinVoteTimeout = 0.2;
     private const double MaxVoteTimeout = 0.8;
 
+    // Entries extend the timeout by their transfer time at an assumed rate. It falls after each timeout, so that a member on a slow link catches up.
+    private const double MaxBytesPerSecond = 8 << 20;
+    private const double MinBytesPerSecond = 64 << 10;
+
     private readonly LastTime _failed = new();
     private double _voteTimeout = MinVoteTimeout;
+    private double _bytesPerSecond = MaxBytesPerSecond;
     private volatile bool _isSilent;
     private bool _isPinging;
 
@@ -30,10 +35,13 @@ internal sealed class PeerLink(IRaftTransport transport, ulong self, ulong membe
         }
 
         var isVote = request is RaftRequest.Vote or RaftRequest.PreVote;
+        var bytes = (request as RaftRequest.Append)?.Entries.Sum(static entry => (long)entry.Payload.Length) ?? 0;
+        var timeout = (times.LeaseTime * (isVote ? _voteTimeout : request is RaftRequest.Resigned ? MinVoteTimeout : 1)) + TimeSpan.FromSeconds(bytes / _bytesPerSecond);
         try
         {
-            var response = await Send(request, times.LeaseTime * (isVote ? _voteTimeout : request is RaftRequest.Resigned ? MinVoteTimeout : 1), cancellationToken);
+            var response = await Send(request, timeout, cancellationToken);
             _voteTimeout = request is RaftRequest.Append ? MinVoteTimeout : _voteTimeout;
+            _bytesPerSecond = bytes < MinBytesPerSecond && response.IsAccepted ? MaxBytesPerSecond : _bytesPerSecond;
             _isSilent = false;
             progress.Record(member, request, response);
             return response;
@@ -41,6 +49,7 @@ internal sealed class PeerLink(IRaftTransport transport, ulong self, ulong membe
         catch (Exception exception) when (!cancellationToken.IsCancellationRequested)
         {
             _voteTimeout = isVote && exception is TimeoutException ? Math.Min(2 * _voteTimeout, MaxVoteTimeout) : _voteTimeout;
+            _bytesPerSecond = bytes > 0 && exception is TimeoutException ? Math.Max(_bytesPerSecond / 4, MinBytesPerSecond) : _bytesPerSecond;
             _isSilent = true;
             StartPing();
             _failed.Note();

@@ -38,13 +38,15 @@ public sealed class LeaderLease(TimeSpan leaseTime, TimeSpan timeout, TimeProvid
     /// <summary>Whether the lease is valid now, so that no other member can be the leader.</summary>
     public bool Holds => clock.GetTimestamp() < Interlocked.Read(ref _until) && !lost.IsCancellationRequested;
 
-    /// <summary>Extends the lease after the database has acknowledged a heartbeat that was sent at this timestamp.</summary>
-    public void Extend(long sentAt)
+    /// <summary>Extends the lease after a heartbeat has been acknowledged.</summary>
+    /// <param name="sentAt">The timestamp at which it was sent.</param>
+    /// <param name="shorterLeaseTime">The lease time of the followers, if it may be shorter than this member's.</param>
+    public void Extend(long sentAt, TimeSpan? shorterLeaseTime = null)
     {
         TaskCompletionSource waiting;
         lock (_lock)
         {
-            var until = sentAt + (long)(leaseTime.TotalSeconds * Margin * clock.TimestampFrequency);
+            var until = sentAt + (long)((shorterLeaseTime ?? leaseTime).TotalSeconds * Margin * clock.TimestampFrequency);
             if (until <= _until)
             {
                 return;

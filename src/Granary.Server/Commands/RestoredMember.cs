@@ -49,7 +49,7 @@ internal sealed class RestoredMember
         var member = new ServerOptions
         {
             Name = name,
-            InitialAdvertisePeerUrls = FlagValues.List(advertised),
+            InitialAdvertisePeerUrls = advertised.Split(',', StringSplitOptions.RemoveEmptyEntries | StringSplitOptions.TrimEntries),
             Raft = new RaftSettings { InitialCluster = parsed.GetValue(_cluster), Token = parsed.GetValue(_token) ?? InitialCluster.DefaultToken },
         };
         if (RaftSettings.InitialClusterOf(member).ObjectionTo(name, RaftSettings.PeerUrlsOf(member)) is { } objection)

@@ -9,11 +9,11 @@ using Granary.Testing;
 namespace Granary.Benchmarks.Comparisons;
 
 /// <summary>
-/// Compares three etcd members with three Granary members on PostgreSQL, in alternating runs: puts by many clients on all members, puts by
+/// Compares three etcd members with three Granary members, in alternating runs: puts by many clients on all members, puts by
 /// one client on the leader, ranges on a follower, and the latency of a watch on a follower. Also measures how long a new member takes to
 /// join.
 /// </summary>
-internal sealed class ClusterComparison(CompareOptions options, int joinKeys, Report report)
+internal sealed class ClusterComparison(CompareOptions options, ClusterEngine engine, int joinKeys, Report report)
 {
     private const int Size = 3;
     private const int Keys = 100_000;
@@ -35,7 +35,7 @@ internal sealed class ClusterComparison(CompareOptions options, int joinKeys, Re
         if (joinKeys > 0)
         {
             var seconds = await Join(cancellationToken);
-            report.Output.WriteLine(string.Create(CultureInfo.InvariantCulture, $"\nA new silo joins {joinKeys:N0} keys in {seconds:F1} s."));
+            report.Output.WriteLine(string.Create(CultureInfo.InvariantCulture, $"\nA new member joins {joinKeys:N0} keys in {seconds:F1} s."));
         }
     }
 
@@ -43,30 +43,24 @@ internal sealed class ClusterComparison(CompareOptions options, int joinKeys, Re
     {
         var rounds = await Rounds<Statistics>.Run(options.Rounds, "cluster", async product =>
         {
-            if (product == Product.Etcd)
-            {
-                await using var etcd = await EtcdGroup.Start(Size, cancellationToken);
-                return await Measure(etcd.Servers, () => etcd.Leader(cancellationToken), cancellationToken);
-            }
-
-            await using var granary = await PostgresGroup.Start(Size, hasWires: false, cancellationToken);
-            return await Measure(granary.Servers, () => granary.Leader(cancellationToken), cancellationToken);
+            await using var group = await MemberGroup.Start(product, engine, Size, cancellationToken);
+            return await Measure(group, cancellationToken);
         });
         var table = report.Table($"{Size} members on one machine");
         rounds.Row(table, $"puts/s, {Clients} clients at all members", "F0", Better.More, static figures => figures.Puts.RequestsPerSecond, isPrincipal: true);
         rounds.Row(table, "— p50, ms", "F1", Better.Less, static figures => figures.Puts.P50Milliseconds);
         rounds.Row(table, "— p99, ms", "F1", Better.Less, static figures => figures.Puts.P99Milliseconds, isPrincipal: true);
         rounds.Row(table, "puts/s, one client at the leader", "F0", Better.More, static figures => figures.OneClient.RequestsPerSecond, isPrincipal: true);
-        rounds.Row(table, $"ranges/s, {Clients} clients at one that follows", "F0", Better.More, static figures => figures.Ranges.RequestsPerSecond, isPrincipal: true);
-        rounds.Row(table, "put at the leader → event at one that follows, p50, ms", "F2", Better.Less, static figures => figures.EventMilliseconds, isPrincipal: true);
+        rounds.Row(table, $"ranges/s, {Clients} clients at a follower", "F0", Better.More, static figures => figures.Ranges.RequestsPerSecond, isPrincipal: true);
+        rounds.Row(table, "put at the leader → event at a follower, p50, ms", "F2", Better.Less, static figures => figures.EventMilliseconds, isPrincipal: true);
+        rounds.Row(table, "highest RSS of a member, MB", "F0", Better.Less, static figures => figures.PeakMegabytes);
     }
 
-    private async Task<Statistics> Measure(IReadOnlyList<Server> servers, Func<Task<Server?>> findLeader, CancellationToken cancellationToken)
+    private async Task<Statistics> Measure(MemberGroup group, CancellationToken cancellationToken)
     {
-        Server? leader = null;
-        await Eventually.Holds("there is a leader", async () => (leader = await findLeader()) is not null, Deadline, cancellationToken);
+        var (servers, leader) = (group.Servers, await group.AwaitLeader(Deadline, cancellationToken));
         var follower = servers.First(server => server != leader);
-        await Fill.Run(new Uri(leader!.Address), _keys, cancellationToken);
+        await Fill.Run(new Uri(leader.Address), _keys, cancellationToken);
         var load = new LoadOptions { Endpoints = [new Uri(leader.Address)], Keys = _keys, Clients = Clients, Warmup = options.Warmup, Duration = options.Duration };
         var everywhere = load with
         {
@@ -80,7 +74,8 @@ internal sealed class ClusterComparison(CompareOptions options, int joinKeys, Re
             await LoadRun.Run(everywhere, cancellationToken),
             await LoadRun.Run(load with { Clients = 1, Connections = 1 }, cancellationToken),
             await LoadRun.Run(load with { Workload = Workload.Range, Endpoints = [new Uri(follower.Address)] }, cancellationToken),
-            await MeasureEvents(leader, follower, cancellationToken));
+            await MeasureEvents(leader, follower, cancellationToken),
+            servers.Max(static server => ProcessSample.PeakRssMegabytes(server.ProcessId)));
     }
 
     private static async Task<double> MeasureEvents(Server leader, Server follower, CancellationToken cancellationToken)
@@ -106,14 +101,14 @@ internal sealed class ClusterComparison(CompareOptions options, int joinKeys, Re
 
     private async Task<double> Join(CancellationToken cancellationToken)
     {
-        await using var group = await PostgresGroup.Start(1, hasWires: false, cancellationToken);
+        await using var group = await MemberGroup.Start(Product.Granary, engine, 1, cancellationToken);
         await Fill.Run(new Uri(group.Servers[0].Address), new KeySpace(joinKeys, 16, 256, seed: 1), cancellationToken);
         var start = Stopwatch.GetTimestamp();
         await group.Grow(cancellationToken);
         return Stopwatch.GetElapsedTime(start).TotalSeconds;
     }
 
-    private sealed record Statistics(LoadResult Puts, LoadResult OneClient, LoadResult Ranges, double EventMilliseconds)
+    private sealed record Statistics(LoadResult Puts, LoadResult OneClient, LoadResult Ranges, double EventMilliseconds, double PeakMegabytes)
     {
         public override string ToString() => string.Create(
             CultureInfo.InvariantCulture, $"\n  puts {Puts}\n  one client {OneClient}\n  ranges {Ranges}\n  event p50 {EventMilliseconds:F2} ms");

@@ -9,10 +9,10 @@ using Grpc.Core;
 namespace Granary.Benchmarks.Comparisons;
 
 /// <summary>
-/// Repeatedly kills the leader of a three-member etcd cluster and of a three-member Granary cluster, and reports how long clients that know
+/// Repeatedly kills or stops the leader of a three-member etcd cluster and of a three-member Granary cluster, and reports how long clients that know
 /// all three endpoints wait. Both use the default election timeout of one second.
 /// </summary>
-internal sealed class FailoverComparison(int kills, Report report)
+internal sealed class FailoverComparison(int kills, ClusterEngine engine, bool isOrderly, Report report)
 {
     private const int Size = 3;
     private const int Clients = 4;
@@ -24,38 +24,26 @@ internal sealed class FailoverComparison(int kills, Report report)
 
     public async Task Run(CancellationToken cancellationToken)
     {
-        var etcd = await OfEtcd(cancellationToken);
+        var etcd = await Measure(Product.Etcd, cancellationToken);
         await Console.Error.WriteLineAsync($"etcd: {Told(etcd)}");
-        var granary = await OfGranary(cancellationToken);
+        var granary = await Measure(Product.Granary, cancellationToken);
         await Console.Error.WriteLineAsync($"Granary: {Told(granary)}");
-        var table = report.Table($"Silence when the leader is killed, {kills} times, as each of {Clients} clients sees it");
+        var table = report.Table($"Silence when the leader {(isOrderly ? "shuts down" : "is killed")}, {kills} times, as each of {Clients} clients sees it");
         table.Row("median, ms", "F0", Better.Less, Median.Of(etcd, static silence => silence), Median.Of(granary, static silence => silence), isPrincipal: true);
         table.Row("maximum, ms", "F0", Better.Less, etcd.Max(), granary.Max(), isPrincipal: true);
     }
 
-    private async Task<List<double>> OfEtcd(CancellationToken cancellationToken)
+    private async Task<List<double>> Measure(Product product, CancellationToken cancellationToken)
     {
-        await using var group = await EtcdGroup.Start(Size, cancellationToken);
-        return await Measure(group.Servers, () => group.Leader(cancellationToken), server => server.StartAgain(cancellationToken), cancellationToken);
-    }
-
-    private async Task<List<double>> OfGranary(CancellationToken cancellationToken)
-    {
-        await using var group = await PostgresGroup.Start(Size, hasWires: false, cancellationToken);
-        return await Measure(group.Servers, () => group.Leader(cancellationToken), server => server.StartAgain(cancellationToken), cancellationToken);
-    }
-
-    private async Task<List<double>> Measure(
-        IReadOnlyList<Server> servers, Func<Task<Server?>> findLeader, Func<Server, Task> startAgain, CancellationToken cancellationToken)
-    {
+        await using var group = await MemberGroup.Start(product, engine, Size, cancellationToken);
         using var ending = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
-        var clients = Enumerable.Range(0, Clients).Select(number => new Client(servers, number)).ToList();
+        var clients = Enumerable.Range(0, Clients).Select(number => new Client(group.Servers, number)).ToList();
         var working = Task.WhenAll(clients.Select(client => client.Run(ending.Token)));
         var silences = new List<double>();
         for (var kill = 0; kill < kills; kill++)
         {
             Server? leader = null;
-            await Eventually.Holds("there is a leader", async () => (leader = await findLeader()) is not null, Deadline, cancellationToken);
+            await Eventually.Holds("there is a leader", async () => (leader = await group.Leader(cancellationToken)) is not null, Deadline, cancellationToken);
             var before = clients.ConvertAll(static client => client.Answered);
             await Eventually.Holds(
                 "all are served", () => Task.FromResult(clients.Zip(before).All(static pair => pair.First.Answered > pair.Second + 100)), Deadline, cancellationToken);
@@ -63,12 +51,12 @@ internal sealed class FailoverComparison(int kills, Report report)
             // Lets the restarted member settle: real leaders do not fail in quick succession.
             await Task.Delay(Settling, cancellationToken);
             clients.ForEach(static client => client.TakeLongestSilence());
-            await leader!.Kill(cancellationToken);
+            await (isOrderly ? leader!.Stop(cancellationToken) : leader!.Kill(cancellationToken));
             before = clients.ConvertAll(static client => client.Answered);
             await Eventually.Holds(
                 "all are served again", () => Task.FromResult(clients.Zip(before).All(static pair => pair.First.Answered > pair.Second + 10)), Deadline, cancellationToken);
             silences.AddRange(clients.Select(static client => client.TakeLongestSilence().TotalMilliseconds));
-            await startAgain(leader);
+            await leader.StartAgain(cancellationToken);
         }
 
         await ending.CancelAsync();

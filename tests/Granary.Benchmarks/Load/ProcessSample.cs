@@ -24,6 +24,10 @@ internal readonly record struct ProcessSample(TimeSpan Cpu, double RssMegabytes)
             Number(fields[ResidentPages]) * PageBytes / (1 << 20));
     }
 
+    /// <summary>The highest resident memory since the process started.</summary>
+    public static double PeakRssMegabytes(int processId) =>
+        Number(File.ReadLines($"/proc/{processId}/status").First(static line => line.StartsWith("VmHWM:", StringComparison.Ordinal))["VmHWM:".Length..^"kB".Length]) / 1024;
+
     /// <summary>The resident bytes once they have stabilized: the median of several readings.</summary>
     public static async Task<double> SettledRssBytes(int processId, CancellationToken cancellationToken)
     {

@@ -10,9 +10,12 @@ internal static class InstrumentedServer
         [("ReadyToRun", "0"), ("TieredPGO", "1"), ("TieredPGO_InstrumentOnlyHotCode", "0"), ("TC_CallCounting", "0"), ("TC_OnStackReplacement", "0"), ("WritePGOData", "1")];
 
     /// <summary>Creates the server without starting it.</summary>
-    public static Server Create(params string[] flags)
+    public static Server Create(params string[] flags) => Instrument(Server.NotStarted(Product.Granary, flags));
+
+    /// <summary>Prepares a server that has not started.</summary>
+    public static Server Instrument(Server server)
     {
-        var server = Server.NotStarted(Product.Granary, ["--bcrypt-cost=4", .. flags]);
+        server.Flags.Add("--bcrypt-cost=4");
         server.IsOnRuntime = true;
         server.Variables["DOTNET_PGODataPath"] = CountsFile(server);
         foreach (var (name, value) in Instrumentation)

@@ -58,17 +58,14 @@ internal static class TrainingRun
 
     private static async Task<List<MethodProfile>> TrainCluster(CancellationToken cancellationToken)
     {
-        await using var database = await PostgresServer.Start(cancellationToken);
+        // Instrumented code is slow. The long election timeout keeps one member the leader under load.
+        await using var group = new RaftGroup(Product.Granary, "--election-timeout=10000");
+        var members = group.Prepare(3).Select(InstrumentedServer.Instrument).ToList();
+        await group.StartAll(cancellationToken);
+        var leader = await group.AwaitLeader(TimeSpan.FromMinutes(1), cancellationToken);
+        members = [leader, .. members.Except([leader])];
 
-        // Instrumented code is slow. The long election timeout keeps the first member the leader under load.
-        string[] flags = ["--engine=postgres", $"--postgres={database.ConnectionString()}", "--election-timeout=10000"];
-        await using var leader = InstrumentedServer.Create(flags);
-        await using var second = InstrumentedServer.Create(flags);
-        await using var third = InstrumentedServer.Create(flags);
-        await leader.StartAgain(cancellationToken);
-        await Task.WhenAll(second.StartAgain(cancellationToken), third.StartAgain(cancellationToken));
-
-        Uri[] all = [new(leader.Address), new(second.Address), new(third.Address)];
+        Uri[] all = [.. members.Select(static member => new Uri(member.Address))];
         var keys = new KeySpace(5000, 16, 256, seed: 1);
         await Fill.Run(all[0], keys, cancellationToken);
         var load = new LoadOptions { Endpoints = all, Keys = keys, Connections = 6, Warmup = TimeSpan.Zero, Duration = EachLoad };
@@ -83,7 +80,7 @@ internal static class TrainingRun
         await Load("cluster, user", load with { Workload = Workload.Mixed, Credentials = user }, cancellationToken);
 
         List<MethodProfile> profiles = [];
-        foreach (var member in (Server[])[third, second, leader])
+        foreach (var member in members.AsEnumerable().Reverse())
         {
             profiles.AddRange(await InstrumentedServer.Stop(member, cancellationToken));
         }

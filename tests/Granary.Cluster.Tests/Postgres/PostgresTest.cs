@@ -1,20 +1,11 @@
-using Google.Protobuf;
 using Grpc.Core;
-using Grpc.Net.Client;
 
 namespace Granary.Cluster.Tests.Postgres;
 
 /// <summary>The base of tests of a cluster with its own PostgreSQL server.</summary>
-public abstract class PostgresTest : IAsyncLifetime
+public abstract class PostgresTest : ClusterTest, IAsyncLifetime
 {
-    /// <summary>The exit code of a server that can no longer write.</summary>
-    protected const int CannotWrite = 74;
-
-    protected static readonly TimeSpan Generous = TimeSpan.FromSeconds(60);
-
     private readonly List<Server> _servers = [];
-
-    protected static CancellationToken Stop => TestContext.Current.CancellationToken;
 
     protected PostgresServer Database { get; private set; } = null!;
 
@@ -85,17 +76,4 @@ public abstract class PostgresTest : IAsyncLifetime
         CREATE TRIGGER record_append AFTER INSERT ON granary.log EXECUTE FUNCTION record_append()
         """,
         Stop);
-
-    protected static Task<long> Put(Server server, string key, string value, TimeSpan? deadline = null) => Put(server.Channel, key, value, deadline);
-
-    protected static async Task<long> Put(GrpcChannel channel, string key, string value, TimeSpan? deadline = null) =>
-        (await new KV.KVClient(channel).PutAsync(
-            new PutRequest { Key = ByteString.CopyFromUtf8(key), Value = ByteString.CopyFromUtf8(value) },
-            deadline: DateTime.UtcNow + (deadline ?? Generous),
-            cancellationToken: Stop)).Header.Revision;
-
-    protected static async Task<KeyValue?> Get(Server server, string key, bool isSerializable = false) =>
-        (await new KV.KVClient(server.Channel).RangeAsync(
-            new RangeRequest { Key = ByteString.CopyFromUtf8(key), Serializable = isSerializable }, deadline: DateTime.UtcNow + Generous, cancellationToken: Stop))
-        .Kvs.SingleOrDefault();
 }

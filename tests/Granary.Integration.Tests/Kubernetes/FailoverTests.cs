@@ -12,10 +12,12 @@ public sealed class FailoverTests : IntegrationTest
     private const int Writers = 4;
     private const string Path = "/api/v1/namespaces/default/configmaps";
 
-    [Fact]
-    public async Task Nothing_that_was_created_is_lost_or_missed_by_a_watch_when_leaders_are_killed()
+    [Theory]
+    [InlineData(ClusterEngine.Raft)]
+    [InlineData(ClusterEngine.Postgres)]
+    public async Task Nothing_that_was_created_is_lost_or_missed_by_a_watch_when_leaders_are_killed(ClusterEngine engine)
     {
-        await using var silos = await PostgresGroup.Start(3, hasWires: false, Stop);
+        await using var silos = await MemberGroup.Start(Product.Granary, engine, 3, Stop);
         await using var kubernetes = await ControlPlane.Start([$"--etcd-servers={string.Join(',', silos.Servers.Select(static silo => silo.Address))}"], Stop);
         await using var watch = await ObjectWatch.Start(kubernetes, Path, Stop);
         using var ending = CancellationTokenSource.CreateLinkedTokenSource(Stop);

@@ -60,11 +60,14 @@ public sealed class WorkloadTests(SecuredStore store) : IntegrationTest, IClassF
     }
 
     [Fact]
-    public async Task Granarys_own_manifest_meets_the_restricted_pod_security_level()
+    public async Task Granarys_own_manifests_meet_the_restricted_pod_security_level()
     {
-        await Create("""{"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": "strict", "labels": {"pod-security.kubernetes.io/enforce": "restricted"}}}""");
-        await Kubectl("apply", "--namespace=strict", "--warnings-as-errors", "--filename", Path.Combine(Repository.Root, "silo-config", "kubernetes", "granary.yaml"));
-        await Eventually.Holds("its pods are admitted", async () => await Kubernetes.Count(Stop, "pods", "--namespace=strict") == 3, Generous, Stop);
+        foreach (var name in (string[])["granary", "raft"])
+        {
+            await Create($$$$"""{"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": "{{{{name}}}}", "labels": {"pod-security.kubernetes.io/enforce": "restricted"}}}""");
+            await Kubectl("apply", $"--namespace={name}", "--warnings-as-errors", "--filename", Path.Combine(Repository.Root, "silo-config", "kubernetes", $"{name}.yaml"));
+            await Eventually.Holds("its pods are admitted", async () => await Kubernetes.Count(Stop, "pods", $"--namespace={name}") == 3, Generous, Stop);
+        }
     }
 
     private Task<int> Count(string kind, params string[] arguments) => Kubernetes.Count(Stop, [kind, "--namespace=shop", .. arguments]);

@@ -3,10 +3,12 @@ namespace Granary.Integration.Tests.Patroni;
 /// <summary>Debian's Patroni manages a PostgreSQL primary and standby, using a three-member cluster as its store.</summary>
 public sealed class PatroniTests : IntegrationTest
 {
-    [Fact]
-    public async Task A_standby_takes_over_when_the_primary_dies_and_not_when_a_silo_does()
+    [Theory]
+    [InlineData(ClusterEngine.Raft)]
+    [InlineData(ClusterEngine.Postgres)]
+    public async Task A_standby_takes_over_when_the_primary_dies_and_not_when_a_silo_does(ClusterEngine engine)
     {
-        await using var silos = await PostgresGroup.Start(3, hasWires: false, Stop);
+        await using var silos = await MemberGroup.Start(Product.Granary, engine, 3, Stop);
         var stores = silos.Servers.Select(static silo => silo.Endpoint).ToList();
         await using var one = await PatroniNode.Start("one", stores, Stop);
         await one.Becomes("primary", 1, Stop);

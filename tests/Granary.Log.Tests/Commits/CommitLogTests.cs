@@ -54,6 +54,19 @@ public sealed class CommitLogTests : IDisposable
         Assert.Equal(_replica.State with { Ranges = null }, again.State with { Ranges = null });
     }
 
+    [Fact]
+    public async Task A_record_is_rejected_until_the_cluster_version_allows_it()
+    {
+        var version = 0;
+        using var log = CommitLog.Open(new MemoryRecordLog(), _replica, new CommitLogOptions { ClusterVersion = () => Volatile.Read(ref version) }, NullLogger.Instance);
+        Assert.Equal(EtcdError.NotCapable, (await Assert.ThrowsAsync<EtcdException>(() => log.Append(Puts(1)))).Error);
+        Assert.Equal(1, _replica.State.Revision);
+
+        Volatile.Write(ref version, 1);
+        Assert.Equal(AppendOutcome.Committed, await log.Append(Puts(1)));
+        Assert.Equal(2, _replica.State.Revision);
+    }
+
     // Otherwise a read here, which uses the locally visible state, could be older than one that has already completed on a follower.
     [Fact]
     public async Task What_is_durable_is_shown_to_others_as_soon_as_it_can_be_seen_here_and_no_sooner()

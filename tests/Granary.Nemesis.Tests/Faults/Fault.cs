@@ -68,4 +68,22 @@ internal enum Fault
 
     /// <summary>SIGKILL for all members. All but one lose their data directories.</summary>
     AllKilledAndWiped,
+
+    /// <summary>All traffic between the leader and the other members is dropped for a while.</summary>
+    LeaderIsolated,
+
+    /// <summary>All traffic between a follower and the other members is dropped for a while.</summary>
+    FollowerIsolated,
+
+    /// <summary>The traffic between the leader and one follower is dropped for a while. Both still reach the third member.</summary>
+    LinkDown,
+
+    /// <summary>SIGKILL for all members.</summary>
+    AllKilled,
+
+    /// <summary>SIGKILL for a follower, whose store is then deleted. It keeps its Raft log.</summary>
+    ReplicaWiped,
+
+    /// <summary>The leader is removed from the cluster, and rejoins from scratch.</summary>
+    LeaderRemoved,
 }

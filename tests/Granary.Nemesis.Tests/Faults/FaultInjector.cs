@@ -3,11 +3,23 @@ using Grpc.Core;
 namespace Granary.Nemesis.Tests.Faults;
 
 /// <summary>Injects random faults into a cluster, one at a time, and repairs the cluster after each.</summary>
-internal sealed class FaultInjector(PostgresGroup group, Logins logins, Random random)
+internal sealed class FaultInjector(MemberGroup group, Logins logins, Random random)
 {
     private static readonly TimeSpan Generous = TimeSpan.FromSeconds(60);
 
+    private static readonly Fault[] OnlyWithPostgres =
+    [
+        Fault.LeaderCutOff, Fault.LeaderUnheard, Fault.AnswersCut, Fault.LeaderTrickling, Fault.LeaderHalfClosed, Fault.LeaderTakenForDead, Fault.DatabaseKilled, Fault.AllKilledAndWiped,
+    ];
+
+    private static readonly Fault[] OnlyWithRaft = [Fault.LeaderIsolated, Fault.FollowerIsolated, Fault.LinkDown, Fault.AllKilled, Fault.ReplicaWiped, Fault.LeaderRemoved];
+
     private readonly Dictionary<Fault, int> _counts = [];
+
+    /// <summary>The faults that apply to the cluster's engine.</summary>
+    public IEnumerable<Fault> Kinds => Enum.GetValues<Fault>().Except(group is PostgresGroup ? OnlyWithRaft : OnlyWithPostgres);
+
+    private PostgresGroup Postgres => (PostgresGroup)group;
 
     /// <summary>How often each fault was injected.</summary>
     public string Counts => string.Join(", ", _counts.OrderBy(static pair => pair.Key).Select(static pair => $"{pair.Key} {pair.Value}"));
@@ -17,7 +29,7 @@ internal sealed class FaultInjector(PostgresGroup group, Logins logins, Random r
     /// <summary>Every kind of fault once, in random order.</summary>
     public Fault[] Shuffled()
     {
-        var faults = Enum.GetValues<Fault>();
+        var faults = Kinds.ToArray();
         random.Shuffle(faults);
         return faults;
     }
@@ -53,19 +65,19 @@ internal sealed class FaultInjector(PostgresGroup group, Logins logins, Random r
                 hasStruck = await Pause(follower, cancellationToken);
                 break;
             case Fault.LeaderCutOff:
-                await Disturb(group.WireOf(leader), TcpProxy.Wire.Cut, cancellationToken);
+                await Disturb(Postgres.WireOf(leader), TcpProxy.Wire.Cut, cancellationToken);
                 break;
             case Fault.LeaderUnheard:
-                await Disturb(group.WireOf(leader), TcpProxy.Wire.Silent, cancellationToken);
+                await Disturb(Postgres.WireOf(leader), TcpProxy.Wire.Silent, cancellationToken);
                 break;
             case Fault.AnswersCut:
-                await Disturb(group.WireOf(leader), TcpProxy.Wire.CutAtAnswer, cancellationToken);
+                await Disturb(Postgres.WireOf(leader), TcpProxy.Wire.CutAtAnswer, cancellationToken);
                 break;
             case Fault.LeaderTrickling:
-                await Disturb(group.WireOf(leader), TcpProxy.Wire.Trickling, cancellationToken);
+                await Disturb(Postgres.WireOf(leader), TcpProxy.Wire.Trickling, cancellationToken);
                 break;
             case Fault.LeaderHalfClosed:
-                await Disturb(group.WireOf(leader), TcpProxy.Wire.HalfClosed, cancellationToken);
+                await Disturb(Postgres.WireOf(leader), TcpProxy.Wire.HalfClosed, cancellationToken);
                 break;
             case Fault.LeaderUnreachable:
                 await Disturb(group.PeerWireOf(leader), TcpProxy.Wire.Cut, cancellationToken);
@@ -83,7 +95,7 @@ internal sealed class FaultInjector(PostgresGroup group, Logins logins, Random r
                 hasStruck = await Remove(leader, follower, cancellationToken);
                 break;
             case Fault.LeaderTakenForDead:
-                await group.Database.TakeForDead(leader, cancellationToken);
+                await Postgres.Database.TakeForDead(leader, cancellationToken);
                 await leader.Ended("the others took it for dead", cancellationToken);
                 break;
             case Fault.FollowerWiped:
@@ -100,9 +112,9 @@ internal sealed class FaultInjector(PostgresGroup group, Logins logins, Random r
                 hasStruck = await Move(leader, follower, cancellationToken);
                 break;
             case Fault.DatabaseKilled:
-                await group.Database.Kill(cancellationToken);
+                await Postgres.Database.Kill(cancellationToken);
                 await While(cancellationToken);
-                await group.Database.StartAgain(cancellationToken);
+                await Postgres.Database.StartAgain(cancellationToken);
                 break;
             case Fault.AllKilledAndWiped:
                 var kept = group.Servers[random.Next(group.Servers.Count)];
@@ -115,6 +127,24 @@ internal sealed class FaultInjector(PostgresGroup group, Logins logins, Random r
                     }
                 }
 
+                break;
+            case Fault.LeaderIsolated or Fault.FollowerIsolated or Fault.LinkDown when hasStruck:
+                var victim = fault == Fault.FollowerIsolated ? follower : leader;
+                group.Partition(victim, fault == Fault.LinkDown ? [follower] : group.Servers.Where(server => server != victim));
+                await While(cancellationToken);
+                group.Heal();
+                break;
+            case Fault.LeaderIsolated or Fault.FollowerIsolated or Fault.LinkDown:
+                break;
+            case Fault.AllKilled:
+                await Task.WhenAll(group.Servers.Select(server => server.Kill(cancellationToken)));
+                break;
+            case Fault.ReplicaWiped:
+                await follower.Kill(cancellationToken);
+                Directory.Delete(Path.Combine(follower.DataDirectory, "store"), recursive: true);
+                break;
+            case Fault.LeaderRemoved:
+                hasStruck = await Remove(follower, leader, cancellationToken);
                 break;
             default:
                 throw new InvalidOperationException($"Nobody does {fault}.");
@@ -171,12 +201,12 @@ internal sealed class FaultInjector(PostgresGroup group, Logins logins, Random r
         }
     }
 
-    private async Task<bool> Remove(Server leader, Server follower, CancellationToken cancellationToken)
+    private async Task<bool> Remove(Server server, Server member, CancellationToken cancellationToken)
     {
         try
         {
-            await new Protos.Cluster.ClusterClient(leader.Channel).MemberRemoveAsync(
-                new MemberRemoveRequest { ID = await Id(leader, follower, cancellationToken) }, logins.Of(Logins.Root), cancellationToken: cancellationToken);
+            await new Protos.Cluster.ClusterClient(server.Channel).MemberRemoveAsync(
+                new MemberRemoveRequest { ID = await Id(server, member, cancellationToken) }, logins.Of(Logins.Root), cancellationToken: cancellationToken);
         }
         catch (RpcException) when (!cancellationToken.IsCancellationRequested)
         {
@@ -184,7 +214,7 @@ internal sealed class FaultInjector(PostgresGroup group, Logins logins, Random r
             return false;
         }
 
-        await follower.Ended("it was removed", cancellationToken);
+        await member.Ended("it was removed", cancellationToken);
         return true;
     }
 

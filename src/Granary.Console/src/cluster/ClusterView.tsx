@@ -4,7 +4,7 @@ import { openDashboard } from '../api/dashboard';
 import type { Alarm, Member, Status } from '../api/types';
 import { Confirm, Failure } from '../ui/Dialog';
 import { bytes, memberName, number } from '../ui/format';
-import { useLoad } from '../ui/load';
+import { useLoad, usePolled } from '../ui/load';
 import { PageHead } from '../ui/PageHead';
 import { perform } from '../ui/perform';
 import { link } from '../ui/route';
@@ -103,6 +103,26 @@ function Alarms({ alarms, onDisarmed }: { alarms: Alarm[]; onDisarmed: () => voi
   );
 }
 
+const lagInterval = 5000;
+
+/** The log records that each responding member lacks, by its ID. */
+type Lags = Record<string, number | undefined>;
+
+// A member gets its name when it starts, and only a witness has no client URLs then.
+const isWitness = (member: Member): boolean => Boolean(member.name) && !member.clientURLs?.length;
+
+function roleOf(member: Member, status: Status): string {
+  return isWitness(member) ? 'witness' : member.isLearner ? 'learner' : member.ID === status.leader ? 'leader' : 'follower';
+}
+
+function lagOf(member: Member, lags: Lags): string {
+  const lag = lags[member.ID];
+  if (lag === undefined) {
+    return member.clientURLs?.length ? 'does not respond' : '';
+  }
+  return lag === 0 ? 'none' : `${number(lag)} ${lag === 1 ? 'record' : 'records'}`;
+}
+
 interface MembersProps {
   members: Member[];
   status: Status;
@@ -112,6 +132,8 @@ interface MembersProps {
 function Members({ members, status, onMoved }: MembersProps) {
   const [next, setNext] = useState<Member | null>(null);
   const { readOnly } = useStore(settings);
+  // Only root may ask for it.
+  const { value: lags } = usePolled<Lags>((_, signal) => call<Lags>('lag', null, signal), lagInterval);
   const here = status.header.member_id;
   const canMove = !readOnly && status.leader === here && members.length > 1;
   return (
@@ -124,6 +146,7 @@ function Members({ members, status, onMoved }: MembersProps) {
               <th scope="col">Member</th>
               <th scope="col">ID</th>
               <th scope="col">Role</th>
+              {lags && <th scope="col">Lag</th>}
               <th scope="col">Client URLs</th>
               <th scope="col">Peer URLs</th>
               {canMove && (
@@ -142,12 +165,13 @@ function Members({ members, status, onMoved }: MembersProps) {
                 <td>
                   <code>{memberName(member.ID)}</code>
                 </td>
-                <td>{member.isLearner ? 'learner' : member.ID === status.leader ? 'leader' : 'follower'}</td>
+                <td>{roleOf(member, status)}</td>
+                {lags && <td>{lagOf(member, lags)}</td>}
                 <td>{member.clientURLs?.join(', ')}</td>
                 <td>{member.peerURLs?.join(', ')}</td>
                 {canMove && (
                   <td>
-                    {member.ID !== here && !member.isLearner && (
+                    {member.ID !== here && !member.isLearner && !isWitness(member) && (
                       <button type="button" class="small" onClick={() => setNext(member)}>
                         Make leader
                       </button>

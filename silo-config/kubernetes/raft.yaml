@@ -1,0 +1,146 @@
+# A cluster of three members that needs no database:
+#   kubectl apply -f silo-config/kubernetes/raft.yaml
+# Clients use granary.NAMESPACE.svc:2379. Build the image from silo-config/container/Dockerfile, push it to your registry, and set image: below.
+# To upgrade, take a snapshot and apply the new image. The pods are replaced one at a time.
+# If a volume is lost, run etcdctl member remove and member add for that member; its pod then joins by itself.
+# Do not change replicas alone: a member must be added or removed with etcdctl.
+apiVersion: v1
+kind: Service
+metadata:
+  name: granary
+  labels: { app: granary }
+spec:
+  selector: { app: granary }
+  ports:
+    - { name: client, port: 2379 }
+---
+# A DNS name for each member. Members must find each other before they are ready.
+apiVersion: v1
+kind: Service
+metadata:
+  name: granary-peers
+  labels: { app: granary }
+spec:
+  clusterIP: None
+  publishNotReadyAddresses: true
+  selector: { app: granary }
+  ports:
+    - { name: peer, port: 2380 }
+---
+# Only members can reach the peer port.
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  name: granary-peers
+spec:
+  podSelector:
+    matchLabels: { app: granary }
+  policyTypes: [Ingress]
+  ingress:
+    - ports:
+        - { port: 2379 }
+    - from:
+        - podSelector:
+            matchLabels: { app: granary }
+      ports:
+        - { port: 2380 }
+---
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: granary
+spec:
+  maxUnavailable: 1
+  selector:
+    matchLabels: { app: granary }
+---
+apiVersion: apps/v1
+kind: StatefulSet
+metadata:
+  name: granary
+spec:
+  serviceName: granary-peers
+  replicas: 3
+  podManagementPolicy: Parallel
+  selector:
+    matchLabels: { app: granary }
+  template:
+    metadata:
+      labels: { app: granary }
+      annotations:
+        prometheus.io/scrape: "true"
+        prometheus.io/port: "2379"
+    spec:
+      terminationGracePeriodSeconds: 25
+      securityContext:
+        runAsNonRoot: true
+        runAsUser: 1654
+        fsGroup: 1654
+        seccompProfile: { type: RuntimeDefault }
+      affinity:
+        podAntiAffinity:
+          preferredDuringSchedulingIgnoredDuringExecution:
+            - weight: 100
+              podAffinityTerm:
+                topologyKey: kubernetes.io/hostname
+                labelSelector:
+                  matchLabels: { app: granary }
+      containers:
+        - name: granary
+          image: granary:latest
+          env:
+            - name: POD_NAME
+              valueFrom: { fieldRef: { fieldPath: metadata.name } }
+            - name: POD_NAMESPACE
+              valueFrom: { fieldRef: { fieldPath: metadata.namespace } }
+          args:
+            - --name=$(POD_NAME)
+            - --data-dir=/data
+            # [::] accepts IPv4 and IPv6.
+            - --listen-client-urls=http://[::]:2379
+            - --advertise-client-urls=http://$(POD_NAME).granary-peers.$(POD_NAMESPACE).svc:2379
+            - --listen-peer-urls=https://[::]:2380
+            - --initial-advertise-peer-urls=https://$(POD_NAME).granary-peers.$(POD_NAMESPACE).svc:2380
+            - "--initial-cluster=\
+              granary-0=https://granary-0.granary-peers.$(POD_NAMESPACE).svc:2380,\
+              granary-1=https://granary-1.granary-peers.$(POD_NAMESPACE).svc:2380,\
+              granary-2=https://granary-2.granary-peers.$(POD_NAMESPACE).svc:2380"
+            # This encrypts but does not authenticate, so the peer port depends on the network policy above.
+            - --peer-auto-tls
+            - --log-format=json
+          ports:
+            - { name: client, containerPort: 2379 }
+            - { name: peer, containerPort: 2380 }
+          # One day: a member waits indefinitely for a majority, and copying a large store can take long. A member that cannot start exits.
+          startupProbe:
+            httpGet: { path: /livez, port: client }
+            failureThreshold: 43200
+            periodSeconds: 2
+          # The peer port, because the client port is closed while a member loads a snapshot.
+          livenessProbe:
+            tcpSocket: { port: peer }
+            failureThreshold: 6
+          # Reads are served even while the CORRUPT alarm is active.
+          readinessProbe:
+            httpGet: { path: "/readyz?exclude=data_corruption", port: client }
+            periodSeconds: 3
+            timeoutSeconds: 3
+          resources:
+            requests: { cpu: 500m, memory: 512Mi }
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: { drop: [ALL] }
+          volumeMounts:
+            - { name: data, mountPath: /data }
+            - { name: tmp, mountPath: /tmp }
+      volumes:
+        - { name: tmp, emptyDir: {} }
+  # The member's votes, log and replica.
+  volumeClaimTemplates:
+    - metadata:
+        name: data
+      spec:
+        accessModes: [ReadWriteOnce]
+        resources:
+          requests: { storage: 10Gi }

@@ -1,0 +1,132 @@
+using System.Net.Http.Json;
+
+namespace Granary.Cluster.Tests.Raft;
+
+/// <summary>Members that the log no longer reaches, and witnesses.</summary>
+[Trait(Tier.Name, Tier.Full)]
+public sealed class RaftCatchUpTests : RaftTest
+{
+    private const string SmallLog = "--raft-log-bytes=4MiB";
+
+    [Fact]
+    public async Task A_running_member_that_lags_beyond_the_trimmed_log_loads_a_snapshot_while_writes_continue()
+    {
+        var group = await Found(3, SmallLog);
+        var leader = await group.AwaitLeader(Generous, Stop);
+        var lagging = AnyBut(group, leader);
+        var process = lagging.ProcessId;
+        group.PeerWireOf(lagging).Set(TcpProxy.Wire.Cut);
+        await WriteMebibytes(leader, "large", 24);
+        await Eventually.Holds("the log is trimmed", async () => await RaftGroup.Metric(leader, "granary_raft_log_bytes", Stop) < 8 << 20, Generous, Stop);
+        using var http = new HttpClient();
+        var lags = await http.GetFromJsonAsync<Dictionary<ulong, long>>($"{leader.Address}/console/lag", Stop);
+        Assert.Equal(0, lags![(await StatusOf(leader)).Header.MemberId]);
+        Assert.InRange(lags.GetValueOrDefault((await StatusOf(lagging)).Header.MemberId, long.MaxValue), 24, long.MaxValue);
+
+        group.PeerWireOf(lagging).Set(TcpProxy.Wire.Whole);
+        for (var i = 0; !lagging.Log.Contains("Loaded the snapshot", StringComparison.Ordinal); i++)
+        {
+            Assert.True(i < 200_000);
+            await Write(leader, $"meanwhile{i}");
+        }
+
+        await AssertEqualReplicas(group.Servers);
+        Assert.Contains("Receiving a snapshot", lagging.Log, StringComparison.Ordinal);
+        Assert.Equal(process, lagging.ProcessId);
+    }
+
+    [Fact]
+    public async Task A_restarted_member_serves_the_snapshot_that_its_quorum_depends_on()
+    {
+        var group = await Found(3, SmallLog);
+        var leader = await group.AwaitLeader(Generous, Stop);
+        var lagging = AnyBut(group, leader);
+        await lagging.Kill(Stop);
+        await WriteMebibytes(leader, "large", 16);
+        await Eventually.Holds("the log is trimmed", async () => await RaftGroup.Metric(leader, "granary_raft_log_bytes", Stop) < 8 << 20, Generous, Stop);
+
+        await Task.WhenAll(group.Servers.Select(static server => server.Kill(Stop)));
+        await Task.WhenAll(leader.StartAgain(Stop), lagging.StartAgain(Stop));
+        await AssertEqualReplicas(leader, lagging);
+        Assert.Contains("Loaded the snapshot", lagging.Log, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task A_member_catches_up_over_a_link_that_needs_longer_than_the_election_timeout_for_one_entry()
+    {
+        var group = await Found(3);
+        var leader = await group.AwaitLeader(Generous, Stop);
+        var slow = AnyBut(group, leader);
+        group.PeerWireOf(slow).Set(TcpProxy.Wire.Trickling);
+        await WriteMebibytes(leader, "large", 1);
+        await Eventually.Holds("it has the value", async () => await Get(slow, "large0", isSerializable: true) is not null, 2 * Generous, Stop);
+    }
+
+    [Fact]
+    public async Task A_new_member_resumes_its_snapshot_after_a_cut()
+    {
+        var group = await Found(1, "--engine=raft", SmallLog);
+        var source = group.Servers[0];
+        await WriteMebibytes(source, "large", 160);
+        var growing = group.Grow(Stop);
+        await Eventually.Holds("there is a second member", () => Task.FromResult(group.Servers.Count == 2), Generous, Stop);
+        var joiner = group.Servers[1];
+        await Logs(joiner, "Receiving a snapshot");
+        group.PeerWireOf(source).Set(TcpProxy.Wire.Cut);
+        await Logs(joiner, "Cannot connect to member");
+        group.PeerWireOf(source).Set(TcpProxy.Wire.Whole);
+
+        await growing;
+        Assert.Matches("Resumed the snapshot from member [0-9a-f]+ at chunk [1-9]", joiner.Log);
+        await AssertEqualReplicas(group.Servers);
+    }
+
+    [Fact]
+    public async Task A_member_rebuilds_a_deleted_store_and_refuses_a_deleted_journal()
+    {
+        var group = await Found(3, SmallLog);
+        var member = group.Servers[0];
+        await WriteMebibytes(member, "large", 8);
+        await member.Stop(Stop);
+        Directory.Delete(Path.Combine(member.DataDirectory, "store"), recursive: true);
+        await member.StartAgain(Stop);
+        await AssertEqualReplicas(group.Servers);
+
+        await member.Stop(Stop);
+        Directory.Delete(Path.Combine(member.DataDirectory, "raft", "journal"), recursive: true);
+        await AssertRefused(member, "has lost its votes");
+    }
+
+    [Fact]
+    public async Task A_witness_that_alone_has_the_newest_entries_passes_them_on_and_resigns()
+    {
+        var group = NewGroup(SmallLog);
+        var witness = group.Prepare(3)[2];
+        witness.Flags.Add("--witness");
+        await group.StartAll(Stop);
+        var leader = await group.AwaitLeader(Generous, Stop);
+        var lagging = AnyBut(group, leader, witness);
+        Assert.False(Directory.Exists(Path.Combine(witness.DataDirectory, "store")));
+        Assert.Empty((await MembersOf(leader)).Single(member => member.Name == witness.MemberName).ClientURLs);
+        Assert.Contains("witness", (await Tool.Granary(Stop, "status", "--endpoint", leader.Endpoint)).Output, StringComparison.Ordinal);
+
+        // More than a member with a replica would keep.
+        await lagging.Kill(Stop);
+        await WriteMebibytes(leader, "large", 10);
+        await Write(leader, "newest", "1");
+        await leader.Kill(Stop);
+        await lagging.StartAgain(Stop);
+        Assert.Equal("1", await Read(lagging, "newest"));
+        Assert.Contains("Transferring the leadership", witness.Log, StringComparison.Ordinal);
+
+        await leader.StartAgain(Stop);
+        Assert.Equal(0, await witness.Stop(Stop));
+        await AssertEqualReplicas(leader, lagging);
+        witness.Flags.Remove("--witness");
+        await AssertRefused(witness, "belongs to a witness");
+
+        // The refused start has left nothing that keeps the witness out.
+        witness.Flags.Add("--witness");
+        await witness.StartAgain(Stop);
+    }
+}

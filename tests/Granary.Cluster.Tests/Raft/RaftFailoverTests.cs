@@ -1,0 +1,124 @@
+using Grpc.Core;
+
+namespace Granary.Cluster.Tests.Raft;
+
+/// <summary>A Raft cluster whose members are killed, stopped, paused and cut off.</summary>
+public sealed class RaftFailoverTests : RaftTest
+{
+    [Fact]
+    public async Task Three_members_form_a_cluster_and_keep_writes_when_the_leader_or_all_are_killed()
+    {
+        var group = await Found(3);
+        foreach (var server in group.Servers)
+        {
+            await Write(server, server.MemberName, "1");
+        }
+
+        var leader = await group.AwaitLeader(Generous, Stop);
+        await leader.Kill(Stop);
+        var survivor = AnyBut(group, leader);
+        await Write(survivor, "after", "2");
+        Assert.Equal("1", await Read(survivor, leader.MemberName));
+
+        await Task.WhenAll(group.Servers.Select(static server => server.Kill(Stop)));
+        await group.StartAll(Stop);
+        Assert.Equal("2", await Read(leader, "after"));
+        await AssertEqualReplicas(group.Servers);
+
+        Assert.All(await Task.WhenAll(group.Servers.Select(static server => server.Stop(Stop))), static exitCode => Assert.Equal(0, exitCode));
+        var check = await Tool.Granary(Stop, "check", leader.DataDirectory);
+        Assert.Contains("log: a Raft journal", check.Output, StringComparison.Ordinal);
+        Assert.Equal(0, check.ExitCode);
+    }
+
+    // No election can start by a timeout within this test, so each new leader has been handed its leadership.
+    [Fact]
+    [Trait(Tier.Name, Tier.Native)]
+    public async Task Leadership_moves_on_request_and_at_a_shutdown_without_the_election_timeout()
+    {
+        var group = await Found(3, "--election-timeout=50000");
+        var first = await group.AwaitLeader(Generous, Stop);
+        var second = AnyBut(group, first);
+        await Etcdctl(first, "move-leader", await IdOf(second));
+        Assert.Same(second, await group.AwaitLeader(Generous, Stop));
+
+        Assert.Equal(0, await second.Stop(Stop));
+        await group.AwaitLeader(TimeSpan.FromSeconds(40), Stop);
+        await Write(first, "a");
+        Assert.DoesNotContain(" fail: ", group.Logs, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    [Trait(Tier.Name, Tier.Full)]
+    public async Task An_isolated_leader_serves_no_stale_read_and_returns_without_exiting()
+    {
+        var group = await Found(3);
+        var leader = await group.AwaitLeader(Generous, Stop);
+        var (process, other) = (leader.ProcessId, AnyBut(group, leader));
+        await Write(leader, "a", "old");
+
+        group.Partition(leader, group.Servers.Where(server => server != leader));
+        await Write(other, "a", "new");
+        Assert.Equal(StatusCode.Unavailable, (await Assert.ThrowsAsync<RpcException>(() => Get(leader, "a"))).StatusCode);
+        Assert.Equal("old", (await Get(leader, "a", isSerializable: true))!.Value.ToStringUtf8());
+
+        // The others declare its silo dead, which it learns when the partition ends.
+        await Eventually.Holds("its silo is declared dead", async () => await RaftGroup.Metric(other, "granary_raft_silos", Stop) == 2, 2 * Generous, Stop);
+        group.Heal();
+        await Logs(leader, "restarting the server");
+        Assert.Equal("new", await Read(leader, "a"));
+        await Write(leader, "b");
+        Assert.Equal(process, leader.ProcessId);
+    }
+
+    [Fact]
+    [Trait(Tier.Name, Tier.Full)]
+    public async Task A_leader_that_is_paused_until_another_is_elected_continues_as_a_follower()
+    {
+        var group = await Found(3);
+        var leader = await group.AwaitLeader(Generous, Stop);
+        Signals.TrySend(leader.ProcessId, Signals.StandStill);
+        await Write(AnyBut(group, leader), "a", "1");
+        Signals.TrySend(leader.ProcessId, Signals.Continue);
+
+        Assert.Equal("1", await Read(leader, "a"));
+        await AssertEqualReplicas(group.Servers);
+        Assert.True(leader.IsRunning);
+    }
+
+    [Fact]
+    [Trait(Tier.Name, Tier.Full)]
+    public async Task A_leader_serves_reads_while_a_follower_has_a_much_shorter_election_timeout()
+    {
+        var group = await Found(3, "--election-timeout=30000");
+        var leader = await group.AwaitLeader(Generous, Stop);
+        var changed = AnyBut(group, leader);
+        await changed.Stop(Stop);
+        changed.Flags.Add("--election-timeout=2000");
+        await changed.StartAgain(Stop);
+        var next = AnyBut(group, leader, changed);
+        await Etcdctl(leader, "move-leader", await IdOf(next));
+        await Write(changed, "a", "1");
+        Assert.Equal("1", await Read(next, "a"));
+    }
+
+    [Fact]
+    [Trait(Tier.Name, Tier.Full)]
+    public async Task Founders_get_the_IDs_that_etcd_derives_from_the_same_flags()
+    {
+        var etcd = NewGroup(Product.Etcd, "--initial-cluster-token=blue", "--election-timeout=1000");
+        await etcd.Found(3, Stop);
+        var (cluster, members) = ((await StatusOf(etcd.Servers[0])).Header.ClusterId, await MembersOf(etcd.Servers[0]));
+        await Task.WhenAll(etcd.Servers.Select(static server => server.Kill(Stop)));
+
+        var granary = NewGroup();
+        foreach (var (server, model) in granary.Prepare(3).Zip(etcd.Servers))
+        {
+            model.Flags.ToList().ForEach(server.Flags.Add);
+        }
+
+        await granary.StartAll(Stop);
+        Assert.Equal(cluster, (await StatusOf(granary.Servers[0])).Header.ClusterId);
+        Assert.Equal(members.Select(static member => (member.ID, member.Name)), (await MembersOf(granary.Servers[0])).Select(static member => (member.ID, member.Name)));
+    }
+}

@@ -1,0 +1,90 @@
+namespace Granary.Cluster.Tests.Raft;
+
+/// <summary>The ways back after the loss of the quorum.</summary>
+[Trait(Tier.Name, Tier.Full)]
+public sealed class RaftRecoveryTests : RaftTest
+{
+    [Fact]
+    public async Task A_survivor_is_forced_into_a_new_cluster_that_keeps_the_old_members_out_and_grows_again()
+    {
+        var group = await Found(3);
+        var (survivor, lost) = (group.Servers[0], group.Servers[1]);
+        await Write(survivor, "a", "1");
+        await Task.WhenAll(group.Servers.Select(static server => server.Kill(Stop)));
+
+        survivor.Flags.Add("--force-new-cluster");
+        await survivor.StartAgain(Stop);
+        Assert.Equal("1", await Read(survivor, "a"));
+        Assert.Equal(survivor.MemberName, Assert.Single(await MembersOf(survivor)).Name);
+        await Write(survivor, "b", "2");
+
+        survivor.Flags.Remove("--force-new-cluster");
+        await survivor.Kill(Stop);
+        await survivor.StartAgain(Stop);
+        await AssertRefused(lost, "permanently removed");
+        await group.Readmit(lost, Stop);
+        Assert.Equal(("1", "2"), (await Read(lost, "a"), await Read(lost, "b")));
+    }
+
+    [Fact]
+    public async Task A_snapshot_is_restored_into_three_members_and_one_with_other_data_is_rejected()
+    {
+        await using var source = await Server.Start(Product.Etcd, Stop);
+        var (older, newer) = (Path.Combine(source.Home, "older.db"), Path.Combine(source.Home, "newer.db"));
+        await Put(source, "a", "1");
+        await Etcdctl(source, "snapshot", "save", older);
+        var revision = await Put(source, "a", "2");
+        await Etcdctl(source, "lease", "grant", "1000");
+        await Etcdctl(source, "user", "add", "someone:password");
+        await Etcdctl(source, "snapshot", "save", newer);
+
+        var group = NewGroup();
+        var odd = group.Prepare(3)[2];
+        foreach (var server in group.Servers)
+        {
+            await Restore(server, server == odd ? older : newer);
+
+            // The data directory has the members.
+            server.Flags.Remove($"--initial-cluster={group.InitialCluster}");
+        }
+
+        var waiting = odd.StartAgain(Stop);
+        await Task.WhenAll(group.Servers.Take(2).Select(static server => server.StartAgain(Stop)));
+        await Logs(odd, "cluster ID mismatch");
+        Signals.TrySend(odd.ProcessId, Signals.Terminate);
+        await Assert.ThrowsAsync<InvalidOperationException>(() => waiting);
+
+        Directory.Delete(odd.DataDirectory, recursive: true);
+        await Restore(odd, newer);
+        await odd.StartAgain(Stop);
+        Assert.Equal(revision, (await Get(odd, "a"))!.ModRevision);
+        await AssertEqualReplicas(group.Servers);
+
+        // The log does not have the restored data, so a new member needs a snapshot.
+        Assert.Equal("2", await Read(await group.Grow(Stop), "a"));
+
+        async Task Restore(Server server, string file)
+        {
+            var run = await Tool.Granary(
+                Stop, "snapshot", "restore", file, $"--data-dir={server.DataDirectory}", $"--name={server.MemberName}", $"--initial-cluster={group.InitialCluster}",
+                $"--initial-advertise-peer-urls={group.PeerUrlOf(server)}");
+            Assert.True(run.ExitCode == 0, run.All);
+        }
+    }
+
+    [Fact]
+    public async Task The_data_of_a_single_server_is_not_taken_for_that_of_a_founder()
+    {
+        var group = await Found(1);
+        var single = group.Servers[0];
+        await Write(single, "a", "1");
+        await single.Kill(Stop);
+
+        single.Flags.Add($"--initial-cluster={group.InitialCluster},other=http://127.0.0.1:1");
+        await AssertRefused(single, "holds the data of a single server", "etcdctl member add");
+        single.Flags.RemoveAt(single.Flags.Count - 1);
+        single.Flags.Add("--engine=raft");
+        await single.StartAgain(Stop);
+        Assert.Equal("1", await Read(single, "a"));
+    }
+}

@@ -1,0 +1,29 @@
+using System.Reflection;
+
+namespace Granary.Testing;
+
+/// <summary>Makes this build act as a later release, which supports cluster version 2 and has a PostgreSQL schema step for it.</summary>
+public static class NextRelease
+{
+    /// <summary>The table that the schema step creates.</summary>
+    public const string Table = "of_version_2";
+
+    private const string HooksVariable = "DOTNET_STARTUP_HOOKS";
+
+    /// <summary>Chooses the release of a server's next start. The later one runs on the .NET runtime, because a native program cannot load test code.</summary>
+    public static void Set(Server server, bool isNext)
+    {
+        server.IsOnRuntime = isNext;
+        server.Variables[HooksVariable] = isNext ? typeof(NextRelease).Assembly.Location : "";
+    }
+
+    internal static void Emulate()
+    {
+        Property("Granary.Replication.Engines.ClusterVersion, Granary.Replication", "Supported").SetValue(null, 2);
+        var steps = (List<(int, string)>)Property("Granary.Replication.Postgres.PostgresSchema, Granary.Replication.Postgres", "LaterSteps").GetValue(null)!;
+        steps.Add((2, $"CREATE TABLE {{0}}.{Table} ()"));
+    }
+
+    private static PropertyInfo Property(string type, string name) =>
+        Type.GetType(type, throwOnError: true)!.GetProperty(name, BindingFlags.Static | BindingFlags.Public | BindingFlags.NonPublic)!;
+}
