@@ -21,7 +21,7 @@ public static class RaftMetrics
             () => member.Leadership.Seat is { } seat ? member.Log.Voters.Ids.Count(id => id == member.Id || seat.Term.IsActive(id)) : 0,
             description: "On the leader: voters that have responded within the election timeout, including itself. Otherwise 0.");
         meter.CreateObservableGauge(
-            "granary.raft.member.lag",
+            "granary_raft_member_lag",
             () => OfOthers(member, (seat, id) => Math.Max(0, member.Log.CommitIndex - seat.Term.MatchOf(id))),
             description: "On the leader: committed Raft entries that another member has not acknowledged in this term.");
     }

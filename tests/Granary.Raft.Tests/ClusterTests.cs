@@ -182,7 +182,7 @@ public sealed class ClusterTests
         {
             await log.Accept(2, [removal, new RaftEntry(1, EntryKind.Data, default)]);
             await log.Commit(2, Stop);
-            await log.Trim(cluster[2].CheckpointIndex = 2);
+            await log.TrimDurably(cluster[2].CheckpointIndex = 2);
         });
         await cluster.StartAll();
         Assert.Equal([1UL], (await cluster.Write()).Leader.Log.Voters.Ids);

@@ -37,7 +37,7 @@ public sealed class RaftLogTests : IDisposable
                         break;
                     case 1 or 2:
                         await log.Commit(uncommitted - 1, Stop);
-                        await log.Trim(uncommitted - 1);
+                        await log.TrimDurably(uncommitted - 1);
                         entries.RemoveRange(0, (int)(uncommitted - first));
                         first = uncommitted;
                         break;
@@ -97,7 +97,7 @@ public sealed class RaftLogTests : IDisposable
         await log.Bootstrap(new VoterSet([1]));
         await log.Accept(2, [.. Enumerable.Repeat(new RaftEntry(1, EntryKind.Data, default), 29)]);
         await log.Commit(20, Stop);
-        await log.Trim(20);
+        await log.TrimDurably(20);
         await log.Install(new LogBase(10, 1, log.Voters));
         Assert.Equal((20, 30), (log.Base.Index, log.LastIndex));
     }

@@ -61,22 +61,25 @@ public sealed class JobServerTests : SampleTest
         }
     }
 
-    [Fact]
-    public async Task Where_servers_share_a_log_another_one_does_the_jobs_of_one_that_was_killed()
+    [Theory]
+    [InlineData(ClusterEngine.Postgres)]
+    [InlineData(ClusterEngine.Raft)]
+    public async Task In_a_cluster_another_member_does_the_jobs_of_one_that_was_killed(ClusterEngine engine)
     {
-        await using var database = await PostgresServer.Start(Stop);
+        await using var database = engine == ClusterEngine.Postgres ? await PostgresServer.Start(Stop) : null;
         var directory = Directory.CreateTempSubdirectory("granary-jobs-").FullName;
         var addresses = Enumerable.Range(0, 3).Select(_ => $"http://127.0.0.1:{LoopbackPorts.Take()}").ToList();
+        var peers = addresses.ToDictionary(static address => address, static _ => $"http://127.0.0.1:{LoopbackPorts.Take()}");
         var samples = addresses.ConvertAll(address => Sample.Run(
             "JobServer",
             address,
-            "--engine=postgres",
-            $"--postgres={database.ConnectionString()}",
+            $"--engine={engine}",
+            database is null ? $"--initial-cluster={string.Join(',', peers.Select(static peer => $"{new Uri(peer.Key).Port}={peer.Value}"))}" : $"--postgres={database.ConnectionString()}",
             $"--name={new Uri(address).Port}",
             $"--data-dir={Path.Combine(directory, $"{new Uri(address).Port}")}",
             $"--listen-client-urls={address}",
             $"--advertise-client-urls={address}",
-            $"--listen-peer-urls=http://127.0.0.1:{LoopbackPorts.Take()}",
+            $"--listen-peer-urls={peers[address]}",
             "--log-level=warn"));
         try
         {
@@ -88,9 +91,9 @@ public sealed class JobServerTests : SampleTest
             {
                 await Takes(client, $"{i}");
                 await Does(client, $"{i}");
-                if (i is 10 or 20)
+                if (i == 10 || (i == 20 && engine == ClusterEngine.Postgres))
                 {
-                    // Any member will do: it may be the leader, run the grain that delivers changes, or neither.
+                    // Any member will do: it may be the leader, run the grain that delivers changes, or neither. Raft needs two survivors.
                     await samples[i / 10].Kill(Stop);
                 }
             }

@@ -29,12 +29,10 @@ public sealed partial class MetricReferenceTests
 
     private static async Task<List<string>> ExportedNames()
     {
-        // The PostgreSQL engine has every metric of the other engines, and those of the network between members.
-        await using var database = await PostgresServer.Start(Stop);
+        // The Raft engine has every metric of the other engines, those of the network between members, and its own.
         await using var server = await InProcessServer.Start(Stop, options => options with
         {
-            Engine = Engine.Postgres,
-            Postgres = options.Postgres with { ConnectionString = database.ConnectionString() },
+            Engine = Engine.Raft,
             ListenPeerUrls = [ListenUrl.Parse($"http://127.0.0.1:{LoopbackPorts.Take()}")],
             ExtensiveMetrics = true,
         });

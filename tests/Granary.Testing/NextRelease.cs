@@ -13,7 +13,7 @@ public static class NextRelease
     /// <summary>Chooses the release of a server's next start. The later one runs on the .NET runtime, because a native program cannot load test code.</summary>
     public static void Set(Server server, bool isNext)
     {
-        server.IsOnRuntime = isNext;
+        server.Program = isNext ? GranaryProgram.OnRuntime : null;
         server.Variables[HooksVariable] = isNext ? typeof(NextRelease).Assembly.Location : "";
     }
 

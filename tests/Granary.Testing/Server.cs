@@ -92,8 +92,8 @@ public sealed class Server : IAsyncDisposable
     /// <summary>Environment variables for the server, in addition to those of this process.</summary>
     public IDictionary<string, string> Variables { get; } = new Dictionary<string, string>();
 
-    /// <summary>Whether Granary's next start uses <see cref="GranaryProgram.OnRuntime"/>, regardless of the program under test.</summary>
-    public bool IsOnRuntime { get; set; }
+    /// <summary>The program of Granary's next start; null for the program under test.</summary>
+    public string? Program { get; set; }
 
     public GrpcChannel Channel { get; private set; }
 
@@ -342,7 +342,7 @@ public sealed class Server : IAsyncDisposable
         var arguments = start.ArgumentList;
         if (Product == Product.Granary)
         {
-            string[] command = [.. Launcher, IsOnRuntime ? GranaryProgram.OnRuntime : GranaryProgram.UnderTest, "serve"];
+            string[] command = [.. Launcher, Program ?? GranaryProgram.UnderTest, "serve"];
             start.FileName = command[0];
             Array.ForEach(command[1..], arguments.Add);
         }

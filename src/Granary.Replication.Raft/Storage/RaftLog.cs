@@ -152,22 +152,32 @@ public sealed class RaftLog : IDisposable
         }
     }
 
-    /// <summary>Discards the committed entries up to an index, whose effects the state machine has made durable. A member that needs them gets a snapshot.</summary>
+    /// <summary>
+    /// Discards from memory the committed entries up to an index, which the state machine has applied. A member that needs them gets a snapshot. The journal
+    /// keeps them until a <see cref="Checkpoint"/>, so they are back after a restart.
+    /// </summary>
     /// <param name="index">The last entry to discard.</param>
     /// <param name="summary">The <see cref="LogBase.Summary"/> as of that entry.</param>
-    public Task Trim(long index, ReadOnlyMemory<byte> summary = default)
+    public void Trim(long index, ReadOnlyMemory<byte> summary = default)
     {
         lock (_gate)
         {
             ArgumentOutOfRangeException.ThrowIfGreaterThan(index, _commitIndex);
-            if (index <= _content.Base.Index)
+            if (index > _content.Base.Index)
             {
-                return Task.CompletedTask;
+                var change = VoterChanges(_content.Base.Index, index).LastOrDefault();
+                var voters = change == 0 ? _content.Base.Voters : VoterSet.Decode(_content[change].Payload.Span);
+                _content.Apply(_lastPosition, new JournalFrame.Base(_content.Vote, _content.LastIndex, new LogBase(index, _content[index].Term, voters) { Summary = summary }));
             }
+        }
+    }
 
-            var change = VoterChanges(_content.Base.Index, index).LastOrDefault();
-            var voters = change == 0 ? _content.Base.Voters : VoterSet.Decode(_content[change].Payload.Span);
-            return Rebase(new JournalFrame.Base(_content.Vote, _content.LastIndex, new LogBase(index, _content[index].Term, voters) { Summary = summary }));
+    /// <summary>Discards from the journal the entries up to a base, whose effects the state machine has made durable. It does nothing if the base has changed since.</summary>
+    public Task Checkpoint(LogBase durable)
+    {
+        lock (_gate)
+        {
+            return ReferenceEquals(durable, _content.Base) ? Rebase(new JournalFrame.Base(_content.Vote, _content.LastIndex, durable)) : Task.CompletedTask;
         }
     }
 

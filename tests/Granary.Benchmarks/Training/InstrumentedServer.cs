@@ -16,7 +16,7 @@ internal static class InstrumentedServer
     public static Server Instrument(Server server)
     {
         server.Flags.Add("--bcrypt-cost=4");
-        server.IsOnRuntime = true;
+        server.Program = GranaryProgram.OnRuntime;
         server.Variables["DOTNET_PGODataPath"] = CountsFile(server);
         foreach (var (name, value) in Instrumentation)
         {

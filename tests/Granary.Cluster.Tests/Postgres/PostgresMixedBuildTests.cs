@@ -91,7 +91,7 @@ public sealed class PostgresMixedBuildTests : PostgresTest
     private async Task<Server> Start(bool isOnRuntime, params string[] flags)
     {
         var server = NotStarted(null, flags);
-        server.IsOnRuntime = isOnRuntime;
+        server.Program = isOnRuntime ? GranaryProgram.OnRuntime : null;
         await server.StartAgain(Stop);
         return server;
     }

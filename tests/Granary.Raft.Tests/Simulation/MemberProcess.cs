@@ -39,9 +39,12 @@ internal sealed class MemberProcess(SimulatedCluster cluster, SimulatedMember me
     {
         lock (_gate)
         {
-            return Log.Trim(Math.Min(member.CheckpointIndex = _applied, Log.CommitIndex));
+            return Log.TrimDurably(Math.Min(member.CheckpointIndex = _applied, Log.CommitIndex));
         }
     }
+
+    /// <summary>Trims the log in memory only.</summary>
+    public void Trim() => Log.Trim(Math.Min(Applied, Log.CommitIndex));
 
     public Task<RaftResponse> Send(ulong to, RaftRequest request, CancellationToken cancellationToken) => cluster.Network.Send(this, to, request, cancellationToken);
 

@@ -70,7 +70,7 @@ internal sealed class RandomHistory(int seed) : IAsyncDisposable
     {
         var (any, other) = (AnyMember(), AnyMember());
         var victim = _random.Next(2) == 0 ? Cluster.Leader?.Id ?? any : any;
-        switch (_random.Next(22))
+        switch (_random.Next(24))
         {
             case 0 or 1:
                 await Cluster.Crash(victim);
@@ -106,6 +106,9 @@ internal sealed class RandomHistory(int seed) : IAsyncDisposable
                 break;
             case 16 or 17:
                 _background.Add(Cluster.Leader?.Term?.Resign(other) ?? Task.CompletedTask);
+                break;
+            case 18 or 19:
+                Cluster.Running.Where(_ => _random.Next(3) > 0).ToList().ForEach(static process => process.Trim());
                 break;
             default:
                 Heal();

@@ -1,0 +1,49 @@
+namespace Granary.Cluster.Tests.Postgres;
+
+/// <summary>A running cluster of the last release, built from its commit, is upgraded one member at a time.</summary>
+[Trait(Tier.Name, Tier.Full)]
+public sealed class PostgresReleaseTests : PostgresTest
+{
+    [Fact]
+    public async Task Old_and_new_members_serve_side_by_side_under_an_old_and_a_new_leader()
+    {
+        var release = await Repository.Tool("get-release", Stop);
+        var servers = Enumerable.Range(0, 3).Select(_ => NotStarted(null, "--election-timeout=10000")).ToList();
+        foreach (var server in servers)
+        {
+            server.Program = release;
+            await server.StartAgain(Stop);
+        }
+
+        var lease = (await new Lease.LeaseClient(servers[0].Channel).LeaseGrantAsync(new LeaseGrantRequest { TTL = 1000 }, cancellationToken: Stop)).ID;
+        await Upgrade(servers[1]);
+        Assert.True(await Database.IsLedBy(servers[0], Stop));
+        await AssertAllServe();
+
+        var successor = (await new Maintenance.MaintenanceClient(servers[1].Channel).StatusAsync(new StatusRequest(), cancellationToken: Stop)).Header.MemberId;
+        await new Maintenance.MaintenanceClient(servers[0].Channel).MoveLeaderAsync(new MoveLeaderRequest { TargetID = successor }, cancellationToken: Stop);
+        await Leads(servers[1]);
+        await AssertAllServe();
+
+        await Upgrade(servers[0]);
+        await Upgrade(servers[2]);
+        await AssertAllServe();
+
+        static async Task Upgrade(Server server)
+        {
+            Assert.Equal(0, await server.Stop(Stop));
+            server.Program = null;
+            await server.StartAgain(Stop);
+        }
+
+        async Task AssertAllServe()
+        {
+            foreach (var server in servers)
+            {
+                var revision = await Put(server, "a", server.MemberName);
+                Assert.All(await Task.WhenAll(servers.Select(static reader => Get(reader, "a"))), read => Assert.Equal(revision, read!.ModRevision));
+                Assert.Equal(1000, (await new Lease.LeaseClient(server.Channel).LeaseTimeToLiveAsync(new LeaseTimeToLiveRequest { ID = lease }, cancellationToken: Stop)).GrantedTTL);
+            }
+        }
+    }
+}

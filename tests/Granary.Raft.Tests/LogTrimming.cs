@@ -1,0 +1,13 @@
+using Granary.Replication.Raft.Storage;
+
+namespace Granary.Raft.Tests;
+
+internal static class LogTrimming
+{
+    /// <summary>Discards entries from memory and from the journal.</summary>
+    public static Task TrimDurably(this RaftLog log, long index)
+    {
+        log.Trim(index);
+        return log.Checkpoint(log.Base);
+    }
+}
