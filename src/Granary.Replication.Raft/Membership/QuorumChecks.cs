@@ -10,9 +10,10 @@ internal static class QuorumChecks
     public static EtcdError? OfAdding(StateResult current, bool isLearner)
     {
         var voting = current.Cluster.Members.Where(static row => row is { IsLearner: false, IsLeaving: false }).ToList();
-        return !isLearner && voting.Count > 1 && voting.Count(ClusterStates.HasStarted) < Quorum(voting.Count + 1) ? EtcdError.NotEnoughStartedMembers
-            : voting.TrueForAll(row => current.Active.Contains(row.Id)) ? null
-            : EtcdError.Unhealthy;
+        var quorum = voting.Count == 1 ? 1 : Quorum(voting.Count + 1);
+        return !isLearner && voting.Count(ClusterStates.HasStarted) < quorum ? EtcdError.NotEnoughStartedMembers
+            : voting.Count(row => current.Active.Contains(row.Id)) < quorum ? EtcdError.Unhealthy
+            : null;
     }
 
     /// <summary>Even without the strict checks, a voter with a replica must remain.</summary>

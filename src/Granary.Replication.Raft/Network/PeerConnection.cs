@@ -77,8 +77,7 @@ internal sealed class PeerConnection : IDisposable
         return connection;
     }
 
-    /// <returns>The number of bytes sent.</returns>
-    public async ValueTask<int> Send(IMessage message, CancellationToken cancellationToken)
+    public async ValueTask Send(IMessage message, CancellationToken cancellationToken)
     {
         var size = message.CalculateSize();
         var frame = ArrayPool<byte>.Shared.Rent(sizeof(int) + size);
@@ -86,7 +85,6 @@ internal sealed class PeerConnection : IDisposable
         message.WriteTo(frame.AsSpan(sizeof(int), size));
         await _stream.WriteAsync(frame.AsMemory(0, sizeof(int) + size), cancellationToken);
         ArrayPool<byte>.Shared.Return(frame);
-        return sizeof(int) + size;
     }
 
     public ValueTask<T> Receive<T>(MessageParser<T> parser, CancellationToken cancellationToken)
