@@ -12,6 +12,7 @@ internal sealed class PeerRequests(RaftMember member, RaftNode node)
     /// <returns>Null for a request that has no response.</returns>
     public async Task<PeerResponse?> Handle(ulong from, PeerRequest request, CancellationToken stopping)
     {
+        member.Leadership.LastReached.Note();
         if (request.Publication is { Last: { } last } publication)
         {
             member.News.Publish(last.Index, last.Term, publication.ReplicatedIndex);

@@ -29,6 +29,9 @@ internal sealed partial class Leadership(RaftMember member, ILogger logger)
     /// <summary>When the role loop was last able to claim a term.</summary>
     public LastTime LastReady { get; } = new();
 
+    /// <summary>When another member last reached this one. Each does so about once a second.</summary>
+    public LastTime LastReached { get; } = new();
+
     public bool IsReady => !_hasStopped && LastReady.IsWithin(member.Options.Times.LeaseTime);
 
     /// <summary>Whether an election that this member has caused may still be in progress.</summary>
@@ -107,7 +110,7 @@ internal sealed partial class Leadership(RaftMember member, ILogger logger)
             try
             {
                 await AlignVoters(seat.Term, over);
-                if (seat.IsReleased || (seat.IsFree && (!IsReady || seat.Age > member.Options.Times.RequestTimeout)))
+                if (seat.IsReleased || (seat.IsFree && (!IsReady || seat.Age > member.Options.Times.RequestTimeout)) || IsUnreachable(seat))
                 {
                     await HandOver(seat.Term, mustBeReady: true);
                 }
@@ -168,6 +171,13 @@ internal sealed partial class Leadership(RaftMember member, ILogger logger)
                 Log.Voter(logger, row.Id);
             }
         }
+    }
+
+    // Replication uses the leader's own connections, so it continues while the followers cannot connect to forward their writes. They must be a majority alone.
+    private bool IsUnreachable(LeaderSeat seat)
+    {
+        var (timeout, voters) = (member.Options.Times.RequestTimeout, member.Log.Voters.Ids);
+        return seat.Age > timeout && !LastReached.IsWithin(timeout) && voters.Count(id => id != member.Id && seat.Term.IsActive(id)) > voters.Count / 2;
     }
 
     // Under load a member always lacks the newest entries, so it may lag by one request.

@@ -73,6 +73,17 @@ public sealed class RaftFailoverTests : RaftTest
 
     [Fact]
     [Trait(Tier.Name, Tier.Full)]
+    public async Task A_leader_to_which_no_follower_can_connect_hands_over()
+    {
+        var group = await Found(3);
+        var leader = await group.AwaitLeader(Generous, Stop);
+        group.PeerWireOf(leader).Set(TcpProxy.Wire.Silent);
+        await Eventually.Holds("another member is the leader", async () => await group.Leader(Stop) is { } next && next != leader, Generous, Stop);
+        await Write(AnyBut(group, leader), "a");
+    }
+
+    [Fact]
+    [Trait(Tier.Name, Tier.Full)]
     public async Task A_leader_that_is_paused_until_another_is_elected_continues_as_a_follower()
     {
         var group = await Found(3);
