@@ -2,8 +2,9 @@
 #   kubectl apply -f silo-config/kubernetes/raft.yaml
 # Clients use granary.NAMESPACE.svc:2379. Build the image from silo-config/container/Dockerfile, push it to your registry, and set image: below.
 # To upgrade, take a snapshot and apply the new image. The pods are replaced one at a time.
-# If a volume is lost, run etcdctl member remove and member add for that member; its pod then joins by itself.
-# Do not change replicas alone: a member must be added or removed with etcdctl.
+# Once the cluster runs, change --initial-cluster-state to existing, so that a pod with an empty volume never founds a cluster. Then:
+#   if a volume is lost, run etcdctl member remove and member add for that member, and its pod joins;
+#   to add a member, run etcdctl member add, append it to --initial-cluster, and raise replicas.
 apiVersion: v1
 kind: Service
 metadata:
@@ -105,6 +106,7 @@ spec:
               granary-0=https://granary-0.granary-peers.$(POD_NAMESPACE).svc:2380,\
               granary-1=https://granary-1.granary-peers.$(POD_NAMESPACE).svc:2380,\
               granary-2=https://granary-2.granary-peers.$(POD_NAMESPACE).svc:2380"
+            - --initial-cluster-state=new
             # This encrypts but does not authenticate, so the peer port depends on the network policy above.
             - --peer-auto-tls
             - --log-format=json

@@ -42,8 +42,11 @@ internal sealed class PeerRequests(RaftMember member, RaftNode node)
             member.OnHeartbeat?.Invoke(request.Term);
         }
 
-        if (request is RaftRequest.Append { Entries.Count: > 0 } && member.Trimmer.IsOverfull)
+        if (request is RaftRequest.Append { Entries.Count: > 0 } append && member.Trimmer.IsOverfull)
         {
+            // The commit index is still needed: without it, a member that has restarted could apply and trim nothing.
+            await node.Handle(append with { Entries = [] }).WaitAsync(stopping);
+            member.News.Wake();
             return new PeerResponse();
         }
 

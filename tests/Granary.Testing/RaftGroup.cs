@@ -9,7 +9,7 @@ namespace Granary.Testing;
 public sealed class RaftGroup(Product product, params string[] flags) : MemberGroup
 {
     private static readonly TimeSpan Generous = TimeSpan.FromSeconds(120);
-    private static readonly HttpClient Http = new(new SocketsHttpHandler { UseProxy = false }) { Timeout = TimeSpan.FromSeconds(2) };
+    private static readonly HttpClient Http = new(new SocketsHttpHandler { UseProxy = false }) { Timeout = Generous };
 
     /// <summary>Returns the metadata for a root user's calls to a member; null while authentication is off.</summary>
     public Func<Server, Task<Metadata>>? LogIn { get; set; }
@@ -66,8 +66,17 @@ public sealed class RaftGroup(Product product, params string[] flags) : MemberGr
     public override async Task<Server?> Leader(CancellationToken cancellationToken)
     {
         var running = Servers.Where(static server => server.IsRunning).ToList();
-        var values = await Task.WhenAll(running.Select(server => Metric(server, "etcd_server_is_leader", cancellationToken)));
-        return Array.IndexOf(values, 1) is >= 0 and var index ? running[index] : null;
+
+        // The first leader ends the wait, because a paused member does not respond.
+        await foreach (var response in Task.WhenEach(running.Select(async server => await Metric(server, "etcd_server_is_leader", cancellationToken) == 1 ? server : null)))
+        {
+            if (await response is { } leader)
+            {
+                return leader;
+            }
+        }
+
+        return null;
     }
 
     /// <summary>Returns the first value of a metric, which needs no user; null if the member does not respond or lacks it.</summary>

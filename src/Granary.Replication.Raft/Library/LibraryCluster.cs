@@ -209,15 +209,15 @@ internal sealed class LibraryCluster : RaftCluster<Peer>
 
     private Peer NewPeer(ulong member) => new(this, _log, member, _options, member == _options.MemberId ? null : NewLink(member));
 
-    // A new cluster has no leader whose timeout it must wait for. The pauses grow with each failed election, so that one on slow disks can finish.
+    // A new cluster has no leader whose timeout it must wait for. Each attempt aborts the previous one, so the pauses grow until the ordinary timer takes over.
     private async Task CampaignAsFounder()
     {
         try
         {
-            while (true)
+            for (var pause = _options.Times.HeartbeatInterval; pause < _options.Times.LeaseTime / 2; pause *= 1.25)
             {
                 var term = _log.Term;
-                await Task.Delay(_options.Times.HeartbeatInterval * (1 + (2 * Random.Shared.NextDouble())) * (1 + term - _log.Base.Term), LifecycleToken);
+                await Task.Delay(pause * (1 + (2 * Random.Shared.NextDouble())), LifecycleToken);
                 if (_log.LastIndex > 1)
                 {
                     return;

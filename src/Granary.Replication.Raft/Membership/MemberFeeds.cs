@@ -14,7 +14,8 @@ internal sealed class MemberFeeds(RaftMember member, RaftTerm term, Cancellation
         var replicated = member.Log.CommitIndex;
         foreach (var row in member.View.Known.Members.Where(row => row.Id != member.Id && (row.HasStarted() || member.Log.Voters.Ids.Contains(row.Id))))
         {
-            replicated = row.IsWitness ? replicated : Math.Min(replicated, term.MatchOf(row.Id));
+            // A witness that was down continues from any base.
+            replicated = row.IsWitness && !term.IsActive(row.Id) ? replicated : Math.Min(replicated, term.MatchOf(row.Id));
             if (!_feeds.ContainsKey(row.Id))
             {
                 _feeds[row.Id] = member.Outcome.Run(_ => Feed(row.Id));

@@ -91,7 +91,7 @@ public static partial class Founding
                 return;
             }
 
-            if (!options.IsJoining && !options.IsWitness)
+            if (!options.IsJoining && !options.IsWitness && !isRelated)
             {
                 await Found(options, own);
                 return;

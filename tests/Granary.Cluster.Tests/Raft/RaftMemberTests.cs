@@ -25,8 +25,11 @@ public sealed class RaftMemberTests : RaftTest
 
         await second.StartAgain(Stop);
         Assert.True((await StatusOf(second)).IsLearner);
-        await Etcdctl(first, "member", "promote", learner);
-        Assert.Equal(2, await RaftGroup.Metric(first, "granary_raft_voters", Stop));
+
+        // On a busy machine the learner can be too slow to report its progress, which kubeadm also retries.
+        await Eventually.Holds(
+            "the learner is promoted", async () => !(await Tool.Etcdctl(first, Stop, "member", "promote", learner)).Error.Contains("in sync", StringComparison.Ordinal), Generous, Stop);
+        await Eventually.Holds("it votes", async () => await RaftGroup.Metric(first, "granary_raft_voters", Stop) == 2, Generous, Stop);
         await Eventually.Holds("it knows of its promotion", async () => !(await StatusOf(second)).IsLearner, Generous, Stop);
         Assert.Equal(("1", "2"), (await Read(second, "a"), await Read(second, "b")));
         Assert.Equal((header.ClusterId, header.MemberId, process), ((await StatusOf(second)).Header.ClusterId, (await StatusOf(first)).Header.MemberId, first.ProcessId));
