@@ -1,0 +1,103 @@
+using System.Collections.Concurrent;
+using DotNext.Net.Cluster.Consensus.Raft;
+using Granary.Raft.Tests.Simulation;
+using Granary.Replication.Engines;
+using Granary.Replication.Raft.Consensus;
+using Granary.Replication.Raft.Library;
+using Granary.Replication.Raft.Storage;
+using Granary.Replication.Raft.Transport;
+using Microsoft.Extensions.Logging.Abstractions;
+
+namespace Granary.Raft.Tests;
+
+/// <summary>Which requests a member sends, and how their failures reach the library.</summary>
+[Collection(nameof(SimulatedCluster))]
+public sealed class RequestTests
+{
+    // No timer of the library fires within a test.
+    private static readonly ClusterTimes Slow = new() { LeaseTime = TimeSpan.FromMinutes(10) };
+
+    private static CancellationToken Stop => TestContext.Current.CancellationToken;
+
+    [Fact]
+    public async Task Members_whose_pre_votes_have_thrown_still_elect_a_leader()
+    {
+        await using var cluster = new SimulatedCluster(3);
+        var failed = new ConcurrentDictionary<ulong, bool>();
+        cluster.Network.BeforeDelivery = (_, request) =>
+            request is RaftRequest.PreVote && (failed.TryAdd(request.From, true) || failed.Count < 3) ? throw new InvalidDataException("a garbled response") : Task.CompletedTask;
+        await cluster.StartAll();
+        await cluster.Write();
+        Assert.Equal(3, failed.Count);
+    }
+
+    [Fact]
+    public async Task A_member_that_has_failed_receives_only_pings_until_it_responds()
+    {
+        var responding = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
+        var transport = new Recorder(request => request is RaftRequest.Ping || responding.Task.IsCompleted ? responding.Task : throw new IOException("refused"));
+        var link = new PeerLink(transport, self: 1, member: 2, Slow, new MemberProgress());
+        var heartbeat = new RaftRequest.Append(From: 1, Term: 2, PreviousIndex: 1, PreviousTerm: 1, [], CommitIndex: 1);
+
+        await Assert.ThrowsAsync<IOException>(() => link.Send(heartbeat, Stop));
+        await Assert.ThrowsAsync<TimeoutException>(() => link.Send(heartbeat, Stop));
+        Assert.Equal([typeof(RaftRequest.Append), typeof(RaftRequest.Ping)], transport.Sent.Select(static request => request.GetType()));
+
+        responding.SetResult();
+        await Testing.Eventually.Holds("a request succeeds", async () => await Record.ExceptionAsync(() => link.Send(heartbeat, Stop)) is null, TimeSpan.FromSeconds(60), Stop);
+    }
+
+    [Fact]
+    public async Task A_lagging_follower_catches_up_in_requests_of_limited_size()
+    {
+        await using var cluster = new SimulatedCluster(3) { MaxBatchBytes = 32 };
+        var sizes = new ConcurrentBag<int>();
+        cluster.Network.BeforeDelivery = (to, request) =>
+        {
+            sizes.Add(to == 3 && request is RaftRequest.Append append ? append.Entries.Sum(static entry => entry.Payload.Length) : 0);
+            return Task.CompletedTask;
+        };
+        await Task.WhenAll(cluster.Start(1), cluster.Start(2));
+        for (var writes = 0; writes < 20; writes++)
+        {
+            await cluster.Write();
+        }
+
+        await cluster.Start(3);
+        await cluster.Converge();
+        Assert.Equal(cluster.MaxBatchBytes, sizes.Max());
+    }
+
+    [Fact]
+    public async Task A_member_asks_for_votes_only_when_the_library_has_its_current_voters_and_the_round_is_not_canceled()
+    {
+        await using var disks = new SimulatedCluster(2);
+        using var log = new RaftLog(disks[1].Disk.Open);
+        await log.Bootstrap(new VoterSet([1, 2]));
+        var (options, transport) = (new RaftOptions(1, Slow), new Recorder(static _ => Task.CompletedTask));
+        var node = new LibraryCluster(LibraryState.Create(log, options), log, options, transport, new VotePromise(Slow.LeaseTime, options.Clock), NullLogger.Instance);
+        using var voter = new Peer(node, log, 2, options, node.NewLink(2));
+
+        // The library receives its voters when the node starts.
+        Assert.Equal(PreVoteResult.RejectedByFollower, (await voter.PreVoteAsync(1, 1, 1, Stop)).Value);
+        await node.Start(isAlone: false, isNew: false, Stop);
+        await Assert.ThrowsAnyAsync<OperationCanceledException>(() => voter.PreVoteAsync(1, 1, 1, new CancellationToken(canceled: true)));
+        Assert.Empty(transport.Sent);
+
+        Assert.Equal(PreVoteResult.Accepted, (await voter.PreVoteAsync(1, 1, 1, Stop)).Value);
+        await node.Stop();
+    }
+
+    // Accepts each request when its task has completed.
+    private sealed class Recorder(Func<RaftRequest, Task> handle) : IRaftTransport
+    {
+        public ConcurrentQueue<RaftRequest> Sent { get; } = new();
+
+        public async Task<RaftResponse> Send(ulong to, RaftRequest request, CancellationToken cancellationToken)
+        {
+            Sent.Enqueue(request);
+            await handle(request);
+            return new RaftResponse(1, IsAccepted: true);
+        }
+    }
+}
