@@ -41,6 +41,9 @@ internal sealed record ApiOptions
 
     public required int BcryptCost { get; init; }
 
+    /// <summary>Whether spans include the keys of their requests.</summary>
+    public bool TracesKeys { get; init; }
+
     /// <summary>Whether the server is a member of a cluster, as opposed to a server with its own log.</summary>
     public bool IsCluster => WriteTimeout is not null;
 }

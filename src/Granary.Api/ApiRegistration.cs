@@ -19,6 +19,7 @@ internal static class ApiRegistration
         services.AddSingleton(options);
 
         services.AddSingleton<RequestPipeline>();
+        services.AddSingleton<RpcSpans>();
         services.AddSingleton<RpcMethods>();
         services.AddSingleton(provider => new RpcMetrics(EtcdServices.All, provider.GetRequiredService<IMeterFactory>(), options.ExtensiveMetrics));
         services.AddSingleton<SlowRequests>();

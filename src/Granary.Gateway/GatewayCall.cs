@@ -1,4 +1,3 @@
-using System.Globalization;
 using System.Net.WebSockets;
 using Google.Protobuf;
 using Granary.Api.Calls;
@@ -59,8 +58,6 @@ internal sealed class GatewayCall(JsonExchange exchange, RpcMethod method, Reque
         var (response, failure) = method.Unary is not null ? await pipeline.Unary(method, _requests.Current, call)
             : new(null, await (method.Duplex is null ? pipeline.ServerStream(method, _requests.Current, this, call) : pipeline.Duplex(method, _requests, this, call)));
 
-        // The same tags as on the span of a gRPC call.
-        call.Trace?.AddTag("grpc.method", method.Path).AddTag("grpc.status_code", ((int)(failure?.Error.Code ?? StatusCode.OK)).ToString(CultureInfo.InvariantCulture));
         _requests.TransportFailure?.Throw();
         if (failure is not null)
         {

@@ -3,8 +3,8 @@ using Granary.Grains.KeyRanges;
 namespace Granary.Gateway;
 
 /// <summary>
-/// The context of a JSON call. Its metadata comes from the headers that start with <c>Grpc-Metadata-</c>, and from <c>Authorization</c>. As in etcd, a client
-/// certificate does not identify its caller.
+/// The context of a JSON call. Its metadata comes from the headers that start with <c>Grpc-Metadata-</c>, from <c>Authorization</c> and from the trace context.
+/// As in etcd, a client certificate does not identify its caller.
 /// </summary>
 internal sealed class JsonCall : HttpCall, IDisposable
 {
@@ -40,7 +40,7 @@ internal sealed class JsonCall : HttpCall, IDisposable
     public override bool IsPastDeadline => CancellationToken.IsCancellationRequested && !_aborted.IsCancellationRequested;
 
     public override string? Metadata(string key) =>
-        key == TokenKey && _token is not null ? _token : Header(MetadataPrefix + key) ?? (key == Authorization ? Header(key) : null);
+        key == TokenKey && _token is not null ? _token : Header(MetadataPrefix + key) ?? (key is Authorization or TraceParentKey or TraceStateKey ? Header(key) : null);
 
     public void Dispose() => _ended.Dispose();
 

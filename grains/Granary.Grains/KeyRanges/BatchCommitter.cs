@@ -111,6 +111,11 @@ internal sealed class BatchCommitter(
                 }
             }
 
+            for (var i = 0; sampled is not null && i < count; i++)
+            {
+                batch[i].Span?.InBatch(count, conflicts);
+            }
+
             var evaluated = Stopwatch.GetTimestamp();
             metrics.BatchRequests.Record(batch.Count);
             metrics.Evaluation.Record(Stopwatch.GetElapsedTime(start, evaluated).TotalSeconds);

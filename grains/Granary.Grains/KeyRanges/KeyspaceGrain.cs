@@ -2,7 +2,6 @@ using System.Diagnostics.Metrics;
 using Google.Protobuf;
 using Granary.Grains.Hosting;
 using Granary.Grains.Placement;
-using Granary.Grains.Tracing;
 using Granary.Mvcc.Auth;
 using Granary.Mvcc.Errors;
 using Granary.Mvcc.Evaluation;
@@ -83,7 +82,8 @@ internal sealed class KeyspaceGrain(
         var term = KeyRangeGrainKey.Term(this.GetPrimaryKeyString());
         await log.Admit(request, cancellationToken);
         forwarded.RejectDuplicate();
-        using var write = new PendingWrite(request, caller, 0, GrainTrace.Caller(), metrics, cancellationToken, reservation);
+        using var write = new PendingWrite(request, caller, 0, this.GetGrainId(), metrics, cancellationToken, reservation);
+        using var span = write.Span;
         for (var conflicts = 0; conflicts < MaxConflicts; conflicts++)
         {
             cancellationToken.ThrowIfCancellationRequested();
@@ -112,8 +112,8 @@ internal sealed class KeyspaceGrain(
                     await grain.Latch(latch, cancellationToken);
                 }
 
-                cancellationToken.ThrowIfCancellationRequested();
                 write.TryTake();
+                cancellationToken.ThrowIfCancellationRequested();
 
                 // A lease may have gained keys in other ranges while these were being latched, so check again on the state used for the evaluation.
                 using var current = large is null ? replica.View() : null;
@@ -168,13 +168,23 @@ internal sealed class KeyspaceGrain(
         return !large.IsOutdated && await TryCommit(large.Write, large.Evaluation, large.View, term, latch);
     }
 
-    private async Task<bool> TryCommit(PendingWrite write, BatchEvaluation evaluation, ReplicaView view, long term, Guid latch) =>
-        evaluation.IsIdle
-        || await log.Append(new CommitBatch(
-            evaluation,
-            view.State.AppliedIndex,
-            term,
-            view.State.Ranges!.Version,
-            () => latches.TryCommit(latch),
-            write.Trace == default ? [] : [write.Trace])) == AppendOutcome.Committed;
+    private async Task<bool> TryCommit(PendingWrite write, BatchEvaluation evaluation, ReplicaView view, long term, Guid latch)
+    {
+        try
+        {
+            return evaluation.IsIdle
+                || await log.Append(new CommitBatch(
+                    evaluation,
+                    view.State.AppliedIndex,
+                    term,
+                    view.State.Ranges!.Version,
+                    () => latches.TryCommit(latch),
+                    write.Trace == default ? [] : [write.Trace])) == AppendOutcome.Committed;
+        }
+        catch (Exception exception)
+        {
+            write.Span?.Fail(exception);
+            throw;
+        }
+    }
 }

@@ -1,6 +1,5 @@
 using System.Diagnostics.Metrics;
 using Google.Protobuf;
-using Granary.Grains.Tracing;
 using Granary.Mvcc.Auth;
 using Granary.Protos;
 using Granary.Replication.Commits;
@@ -15,6 +14,7 @@ namespace Granary.Grains.KeyRanges;
 internal sealed class LocalRangeWriter(
     IKeyRangeGrain grain, WriteQueue queue, Replica replica, ICommitLog log, ForwardedCalls forwarded, KeyRangeMetrics metrics) : IRangeWriter
 {
+    private readonly GrainId _grainId = grain.GetGrainId();
     private volatile Action? _wakeActivation;
 
     public WriteQueue Queue => queue;
@@ -56,7 +56,7 @@ internal sealed class LocalRangeWriter(
         await log.Admit(request, cancellationToken);
         ReplacedVersions.Preload(replica, request);
         forwarded.RejectDuplicate();
-        using var write = new PendingWrite(request, caller, sizeBytes, GrainTrace.Caller(), metrics, cancellationToken, reservation);
+        using var write = new PendingWrite(request, caller, sizeBytes, _grainId, metrics, cancellationToken, reservation);
         if (queue.Enqueue(write))
         {
             _ = Wake();

@@ -1,5 +1,6 @@
 using System.Diagnostics;
 using Google.Protobuf;
+using Granary.Grains.Tracing;
 using Granary.Mvcc.Auth;
 using Granary.Mvcc.Evaluation;
 using Granary.Protos;
@@ -29,20 +30,20 @@ internal sealed class PendingWrite : IDisposable
     /// <param name="request">The write request.</param>
     /// <param name="caller">The caller that makes the request.</param>
     /// <param name="sizeBytes">The request's size in bytes.</param>
-    /// <param name="trace">The request's trace context.</param>
+    /// <param name="grain">The grain that executes the write.</param>
     /// <param name="metrics">Counts the write if it is cancelled in the queue.</param>
     /// <param name="cancellationToken">A token that cancels the call.</param>
     /// <param name="reservation">The reservation for a response that may be large. If the budget is exhausted, the write has no effect and fails with a
     /// <see cref="BudgetExhaustedException"/>.</param>
     public PendingWrite(
-        IMessage request, Caller caller, int sizeBytes, ActivityContext trace, KeyRangeMetrics metrics, CancellationToken cancellationToken, ResponseReservation? reservation = null)
+        IMessage request, Caller caller, int sizeBytes, GrainId grain, KeyRangeMetrics metrics, CancellationToken cancellationToken, ResponseReservation? reservation = null)
     {
         _reservation = reservation;
         _metrics = metrics;
         _request = request;
         _caller = caller ?? throw new ArgumentNullException(nameof(caller), "A write must specify its caller.");
         SizeBytes = sizeBytes;
-        Trace = trace;
+        Span = WriteSpan.Start(grain, cancellationToken);
         _cancellationToken = cancellationToken;
         _registration = cancellationToken.UnsafeRegister(static state => ((PendingWrite)state!).Leave(), this);
     }
@@ -57,13 +58,24 @@ internal sealed class PendingWrite : IDisposable
     /// <summary>The number of optimistic attempts to evaluate it concurrently with the batches.</summary>
     public int Attempts { get; set; }
 
-    /// <summary>The trace of the request, if it is sampled.</summary>
-    public ActivityContext Trace { get; }
+    /// <summary>The write's span; null if the request is not sampled.</summary>
+    public WriteSpan? Span { get; }
+
+    public ActivityContext Trace => Span?.Context ?? default;
 
     public Task<IMessage> Completion => _completion.Task;
 
     /// <summary>Takes the write into a batch. Returns false if its caller has canceled, in which case it must not be written.</summary>
-    public bool TryTake() => Interlocked.CompareExchange(ref _state, Taken, Queued) == Queued;
+    public bool TryTake()
+    {
+        if (Interlocked.CompareExchange(ref _state, Taken, Queued) != Queued)
+        {
+            return false;
+        }
+
+        Span?.LeftQueue();
+        return true;
+    }
 
     /// <summary>
     /// Evaluates the request and keeps the result until the batch is committed. Returns false if it is too large for the batch.
@@ -72,7 +84,7 @@ internal sealed class PendingWrite : IDisposable
     {
         (_response, _error) = (null, null);
         evaluation.OnRead = _reservation?.NewCounter();
-        using var span = Tracing.GrainTrace.StartWork("evaluate", Trace);
+        using var span = GrainTrace.StartWork("evaluate", Trace);
         try
         {
             _response = evaluation.Write(_request, _caller, _cancellationToken);
@@ -94,6 +106,7 @@ internal sealed class PendingWrite : IDisposable
     /// <summary>Completes the caller's task with the result of the evaluation.</summary>
     public void Respond()
     {
+        Span?.End(_response is not null ? WriteSpan.Outcome.Committed : _error is OperationCanceledException ? WriteSpan.Outcome.Dropped : WriteSpan.Outcome.Rejected);
         if (_response is not null)
         {
             _completion.TrySetResult(_response);
@@ -108,15 +121,33 @@ internal sealed class PendingWrite : IDisposable
         }
     }
 
-    public void Fail(Exception exception) => _completion.TrySetException(exception);
+    public void Fail(Exception exception)
+    {
+        EndSpanIfQueued();
+        Span?.Fail(exception);
+        _completion.TrySetException(exception);
+    }
 
-    public void Dispose() => _registration.Dispose();
+    public void Dispose()
+    {
+        _registration.Dispose();
+        EndSpanIfQueued();
+    }
+
+    private void EndSpanIfQueued()
+    {
+        if (_state != Taken)
+        {
+            Span?.Dispose();
+        }
+    }
 
     private void Leave()
     {
         if (Interlocked.CompareExchange(ref _state, Left, Queued) == Queued)
         {
             _metrics.Cancelled.Add(1);
+            Span?.End(WriteSpan.Outcome.Dropped);
         }
 
         // A write that is already in a batch continues. Its caller does not wait for it, because the log may be stalled.

@@ -105,7 +105,7 @@ internal sealed partial class LeaseExpiry(
     private async Task Expire(Lease lease, CancellationToken deactivating)
     {
         using var span = GrainTrace.StartRoot("lease expiry");
-        span?.SetTag("granary.lease", lease.Id);
+        span?.SetLease(lease.Id);
         try
         {
             await writes.RevokeExpired(lease.Id);

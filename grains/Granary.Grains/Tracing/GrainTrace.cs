@@ -1,4 +1,5 @@
 using System.Diagnostics;
+using System.Globalization;
 using Orleans.Runtime;
 
 namespace Granary.Grains.Tracing;
@@ -15,17 +16,28 @@ public static class GrainTrace
 
     public static readonly ActivitySource Source = new(SourceName);
 
+    /// <summary>Whether the current request is sampled and still in progress. Work that several requests share can outlive the one that started it.</summary>
+    public static bool IsSampled => Activity.Current is { Recorded: true, IsStopped: false };
+
     /// <summary>Starts the span of a grain call, or returns null if the current request is not sampled.</summary>
-    public static Activity? StartCall(string name)
+    public static Activity? StartCall(string name) => IsSampled ? Propagate(Source.StartActivity(name, ActivityKind.Client)) : null;
+
+    /// <summary>Starts the span of a wait within the current request, or returns null if that is not sampled.</summary>
+    public static Activity? StartWait(string name) => IsSampled ? Propagate(Source.StartActivity(name)) : null;
+
+    /// <summary>Makes a span, if it is sampled, the parent of the work that grains do for the calling async method.</summary>
+    public static Activity? Propagate(Activity? span)
     {
-        if (Activity.Current is not { Recorded: true } || Source.StartActivity(name, ActivityKind.Client) is not { } span)
+        if (span is { Recorded: true })
         {
-            return null;
+            RequestContext.Set(Key, span.Id!);
         }
 
-        RequestContext.Set(Key, span.Id!);
         return span;
     }
+
+    /// <summary>Tags a span with a lease ID, in hexadecimal as etcdctl prints it. The ID 0 means no lease.</summary>
+    public static Activity SetLease(this Activity span, long id) => span.SetTag("granary.lease", id == 0 ? null : id.ToString("x16", CultureInfo.InvariantCulture));
 
     /// <summary>
     /// Starts the root span of background work, or returns null if it is not sampled. The grain calls of that work become its children.
@@ -33,13 +45,7 @@ public static class GrainTrace
     public static Activity? StartRoot(string name)
     {
         Activity.Current = null;
-        var span = Source.StartActivity(name);
-        if (span is { Recorded: true })
-        {
-            RequestContext.Set(Key, span.Id!);
-        }
-
-        return span;
+        return Propagate(Source.StartActivity(name));
     }
 
     /// <summary>Clears the request context except for the trace, for work that no longer belongs to the current request.</summary>

@@ -214,8 +214,8 @@ internal static class AuditedRequest
     /// <summary>Truncates an implausibly long name. Denied requests are also logged, and any client can send one.</summary>
     public static string Short(string name) => name.Length <= MaxBytes ? name : $"{name[..MaxBytes]}… ({name.Length} characters)";
 
-    // As text if it is valid UTF-8, otherwise as hexadecimal after \x. A leading backslash in text is doubled to keep the two distinct.
-    private static string Text(ByteString bytes)
+    /// <summary>A key as text if it is valid UTF-8, otherwise as hexadecimal after \x. A leading backslash in text is doubled to keep the two distinct.</summary>
+    public static string Text(ByteString bytes)
     {
         var shown = bytes.Span[..Math.Min(bytes.Length, MaxBytes)];
         var text = !Utf8.IsValid(shown) ? $"\\x{Convert.ToHexString(shown)}"

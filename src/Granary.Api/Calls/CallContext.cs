@@ -22,6 +22,12 @@ internal abstract class CallContext(string method)
     /// <summary>The metadata key under which etcd's Go client sends its version.</summary>
     public const string ClientVersionKey = "client-api-version";
 
+    /// <summary>The metadata keys of the W3C trace context.</summary>
+    public const string TraceParentKey = "traceparent";
+
+    /// <inheritdoc cref="TraceParentKey"/>
+    public const string TraceStateKey = "tracestate";
+
     private const string BearerPrefix = "Bearer ";
 
     public string Method => method;
@@ -36,7 +42,7 @@ internal abstract class CallContext(string method)
     public virtual bool HasTimedOut => false;
 
     /// <summary>The call's span; null if tracing is disabled.</summary>
-    public Activity? Trace { get; } = Activity.Current;
+    public Activity? Trace { get; set; } = Activity.Current;
 
     /// <summary>The caller's address; null if the call did not arrive over TCP.</summary>
     public abstract IPEndPoint? RemoteEndPoint { get; }

@@ -13,11 +13,12 @@ using Grpc.Core;
 namespace Granary.Api.Pipeline;
 
 /// <summary>
-/// The chain that every call passes on its way to a service, whichever adapter received it: metrics, audit, the learner check, the leader check, the quota
-/// and error mapping. A rule that applies to all calls belongs in <see cref="Run"/> and nowhere else.
+/// The chain that every call passes on its way to a service, whichever adapter received it: metrics, tracing, audit, the learner check, the leader check,
+/// the quota and error mapping. A rule that applies to all calls belongs in <see cref="Run"/> and nowhere else.
 /// </summary>
 /// <remarks>No method throws. An adapter only encodes the response or the failure for its transport.</remarks>
-internal sealed class RequestPipeline(RpcMetrics metrics, SlowRequests slow, CallAudit audit, ILeadership leadership, Quota quota, Callers callers, CallErrors errors)
+internal sealed class RequestPipeline(
+    RpcMetrics metrics, RpcSpans spans, SlowRequests slow, CallAudit audit, ILeadership leadership, Quota quota, Callers callers, CallErrors errors)
 {
     public ValueTask<CallResult<IMessage>> Unary(RpcMethod method, IMessage request, CallContext call) =>
         Run(call, request, method.Rules, audit.Begin(call, request), method.Unary!);
@@ -64,6 +65,7 @@ internal sealed class RequestPipeline(RpcMetrics metrics, SlowRequests slow, Cal
     {
         var start = Stopwatch.GetTimestamp();
         var counters = metrics.CountStart(call.Method, call.ClientVersion);
+        var span = counters is null ? null : spans.Start(call, request);
         T? response = default;
         EtcdException? failure = null;
         if (leadership.IsLearner && !IsForLearner(rules, request))
@@ -107,6 +109,10 @@ internal sealed class RequestPipeline(RpcMetrics metrics, SlowRequests slow, Cal
         {
             var code = call.HasTimedOut ? StatusCode.DeadlineExceeded : failure?.Error.Code ?? StatusCode.OK;
             slow.Check(counters, metrics.CountEnd(counters, code, start), code, call);
+            if (span is not null)
+            {
+                RpcSpans.End(span, failure is null ? response : null, code, failure?.Error.Text);
+            }
         }
 
         return new CallResult<T>(failure is null ? response : default, failure);

@@ -1,7 +1,9 @@
 using System.Collections.Concurrent;
+using System.Diagnostics;
 using Google.Protobuf;
 using Granary.Grains.KeyRanges;
 using Granary.Grains.Leases;
+using Granary.Grains.Tracing;
 using Granary.Mvcc.Auth;
 using Granary.Mvcc.Errors;
 using Granary.Mvcc.Keys;
@@ -18,6 +20,8 @@ namespace Granary.Api.Routing;
 /// </summary>
 internal sealed class GrainRouter(IGrainFactory grains, RangeWriters writers, KeyReads keys, Replica replica, IClusterMembershipService membership, ILocalSiloDetails silo)
 {
+    private const string RangeTag = "granary.range";
+
     // Kept outside the routes, which are replaced with each term.
     private readonly ConcurrentDictionary<RangeId, RangeLoad> _loads = new();
     private volatile Route? _route;
@@ -64,6 +68,7 @@ internal sealed class GrainRouter(IGrainFactory grains, RangeWriters writers, Ke
         var route = Of(leader);
         var position = route.Map.Find(key);
         route.Loads[position].CountWrite();
+        Tag(route.Map.IdAt(position));
         return route.Writers(leader)[position];
     }
 
@@ -85,6 +90,11 @@ internal sealed class GrainRouter(IGrainFactory grains, RangeWriters writers, Ke
             }
         }
 
+        if (GrainTrace.IsSampled)
+        {
+            Activity.Current!.SetTag(RangeTag, string.Join(',', touched));
+        }
+
         return touched.Count == 1 ? last : null;
     }
 
@@ -99,6 +109,14 @@ internal sealed class GrainRouter(IGrainFactory grains, RangeWriters writers, Ke
 
     public IKeyspaceGrain Keyspace(Leader leader) => Of(leader).Keyspace;
 
+    private static void Tag(RangeId range)
+    {
+        if (GrainTrace.IsSampled && Activity.Current!.GetTagItem(RangeTag) is null)
+        {
+            Activity.Current.SetTag(RangeTag, range.ToString());
+        }
+    }
+
     // A silo that has been declared dead must not serve reads: Orleans forwards its local calls to other silos, which may be lagging.
     private void ThrowIfDeclaredDead()
     {
@@ -112,6 +130,7 @@ internal sealed class GrainRouter(IGrainFactory grains, RangeWriters writers, Ke
         var route = Of(_route?.Term ?? replica.State.Term);
         var position = route.Map.Find(key);
         route.Loads[position].CountRead();
+        Tag(route.Map.IdAt(position));
         return route.Readers[position];
     }
 

@@ -1,5 +1,6 @@
 using System.Diagnostics;
 using Granary.Grains.KeyRanges;
+using Granary.Grains.Tracing;
 using Granary.Mvcc.Errors;
 using Granary.Protos;
 using Granary.Replication.Commits;
@@ -98,6 +99,7 @@ internal sealed class LeaderCalls(ILeadership leadership, ICommitLog log, ReadBa
     // A timeout means that this member is lagging or out of disk space. The write has still taken effect.
     private async ValueTask WaitLocally(Func<long, CancellationToken, ValueTask> wait, long position, CancellationToken cancellationToken)
     {
+        using var span = GrainTrace.StartWait("wait for local apply");
         using var deadline = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
         deadline.CancelAfter(_timeout!.Value);
         try

@@ -1,5 +1,6 @@
 using Granary.Grains.KeyRanges;
 using Granary.Grains.Replication;
+using Granary.Grains.Tracing;
 using Granary.Mvcc.Errors;
 using Granary.Replication.Commits;
 using Granary.Replication.Roles;
@@ -34,6 +35,7 @@ internal sealed class ReadBarrier(ILeadership leadership, ICommitLog log, IGrain
     /// <exception cref="EtcdException">No leader responded in time.</exception>
     public async Task Pass(CancellationToken cancellationToken)
     {
+        using var span = GrainTrace.StartWait("read barrier");
         Task pass;
         lock (_gate)
         {

@@ -2,6 +2,7 @@ using System.Globalization;
 using System.Text;
 using Google.Protobuf;
 using Granary.Api.Routing;
+using Granary.Grains.Tracing;
 using Granary.Mvcc.Auth;
 using Granary.Protos;
 
@@ -82,6 +83,7 @@ internal sealed class ContenderQueue(Keyspace keyspace, KvService kv, Watches wa
     /// <summary>Waits until no key below the name is older than <paramref name="createRevision"/>.</summary>
     public async Task ForTurn(ByteString name, long createRevision, Func<Caller> findCaller, CancellationToken cancellationToken)
     {
+        using var span = GrainTrace.StartWait("wait for turn");
         while (true)
         {
             // An auth token may expire while its client waits.

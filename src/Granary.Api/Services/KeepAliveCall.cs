@@ -1,7 +1,6 @@
 using Granary.Api.Calls;
 using Granary.Api.Routing;
 using Granary.Grains.Leases;
-using Granary.Grains.Tracing;
 using Granary.Mvcc.Auth;
 using Granary.Mvcc.Errors;
 using Granary.Protos;
@@ -89,7 +88,6 @@ internal sealed class KeepAliveCall(Func<Caller> findCaller, GrainRouter router,
 
     private async Task<LeaseRenewals[]> Renew(List<long> batch, CancellationToken cancellationToken)
     {
-        using var span = GrainTrace.StartCall("ILeaseGrain/KeepAlive");
         var caller = findCaller();
         var ids = new List<long>?[LeaseGrainKey.Slots];
         foreach (var id in batch)

@@ -2,7 +2,6 @@ using Granary.Api.Calls;
 using Granary.Api.Identity;
 using Granary.Api.Routing;
 using Granary.Grains.KeyRanges;
-using Granary.Grains.Tracing;
 using Granary.Mvcc.Auth;
 using Granary.Mvcc.Errors;
 using Granary.Mvcc.Evaluation;
@@ -17,7 +16,6 @@ internal sealed class KvService(
     public async Task<RangeResponse> Range(RangeRequest request, CallContext call)
     {
         EtcdException.ThrowIf(RequestChecks.Check(request));
-        using var span = GrainTrace.StartCall(request.RangeEnd.IsEmpty ? "KeyReads/Range" : "IKeyRangeReaderGrain/Range");
         var reservation = request.RangeEnd.IsEmpty || request.CountOnly ? null : call.Reserve(budget, RangeEvaluation.IsAsRead(request));
         return await keyspace.Range(request, callers.Of(call), reservation, call.CancellationToken);
     }
@@ -25,7 +23,6 @@ internal sealed class KvService(
     public async Task RangeStream(RangeRequest request, IResponseStream<RangeStreamResponse> responses, CallContext call)
     {
         EtcdException.ThrowIf(RequestChecks.CheckStream(request));
-        using var span = GrainTrace.StartCall("IKeyRangeReaderGrain/ReadChunk");
         if (!request.Serializable)
         {
             await leaders.ConfirmLeadership(call.CancellationToken);
@@ -36,7 +33,6 @@ internal sealed class KvService(
 
     public async Task<PutResponse> Put(PutRequest request, CallContext call)
     {
-        using var span = GrainTrace.StartCall("IKeyRangeGrain/Put");
         EtcdException.ThrowIf(RequestChecks.Check(request));
         var caller = callers.Of(call);
         size.Check(request);
@@ -46,7 +42,6 @@ internal sealed class KvService(
     public async Task<DeleteRangeResponse> DeleteRange(DeleteRangeRequest request, CallContext call)
     {
         EtcdException.ThrowIf(RequestChecks.Check(request));
-        using var span = GrainTrace.StartCall("IKeyRangeGrain/DeleteRange");
         var caller = callers.Of(call);
         size.Check(request);
         return await keyspace.DeleteRange(request, caller, request.PrevKv && !request.RangeEnd.IsEmpty ? call.Reserve(budget) : null, call.CancellationToken);
@@ -54,18 +49,13 @@ internal sealed class KvService(
 
     public async Task<TxnResponse> Txn(TxnRequest request, CallContext call)
     {
-        using var span = GrainTrace.StartCall("IKeyRangeGrain/Txn");
         EtcdException.ThrowIf(RequestChecks.Check(request, options.MaxTxnOps));
         var caller = callers.Of(call);
         CheckSize(request);
         return await keyspace.Txn(request, caller, Keyspace.Reads(request) ? call.Reserve(budget) : null, call.CancellationToken);
     }
 
-    public async Task<CompactionResponse> Compact(CompactionRequest request, CallContext call)
-    {
-        using var span = GrainTrace.StartCall("IKeyspaceGrain/Compact");
-        return await keyspace.Compact(request, callers.Of(call), call.CancellationToken);
-    }
+    public async Task<CompactionResponse> Compact(CompactionRequest request, CallContext call) => await keyspace.Compact(request, callers.Of(call), call.CancellationToken);
 
     /// <summary>A txn of the lock and election services. It is validated like a client's, because its keys, values and names come from clients.</summary>
     /// <exception cref="EtcdException">The request was rejected.</exception>

@@ -3,7 +3,6 @@ using Granary.Api.Identity;
 using Granary.Api.Routing;
 using Granary.Grains.KeyRanges;
 using Granary.Grains.Leases;
-using Granary.Grains.Tracing;
 using Granary.Mvcc;
 using Granary.Mvcc.Auth;
 using Granary.Mvcc.Errors;
@@ -27,7 +26,6 @@ internal sealed class LeaseService(
 
     public async Task<LeaseGrantResponse> LeaseGrant(LeaseGrantRequest request, CallContext call)
     {
-        using var span = GrainTrace.StartCall("ILeaseGrain/Grant");
         var caller = callers.User(call);
         EtcdException.ThrowIf(request.TTL > MaxTtlSeconds ? EtcdError.LeaseTtlTooLarge : null);
         var response = await Grant(request, caller, call.CancellationToken);
@@ -37,7 +35,6 @@ internal sealed class LeaseService(
 
     public async Task<LeaseRevokeResponse> LeaseRevoke(LeaseRevokeRequest request, CallContext call)
     {
-        using var span = GrainTrace.StartCall("ILeaseGrain/Revoke");
         var caller = callers.User(call);
         return await leaders.Write(
             leader => router.Lease(leader, request.ID).Revoke(request, caller, call.CancellationToken), static response => response.Header, call.CancellationToken);
@@ -54,7 +51,6 @@ internal sealed class LeaseService(
 
     public async Task<LeaseTimeToLiveResponse> LeaseTimeToLive(LeaseTimeToLiveRequest request, CallContext call)
     {
-        using var span = GrainTrace.StartCall("ILeaseGrain/TimeToLive");
         var reservation = request.Keys ? call.Reserve(budget) : null;
         var caller = callers.Of(call);
         var response = await leaders.WithRetries(leader => router.Lease(leader, request.ID).TimeToLive(request, caller, call.CancellationToken), call.CancellationToken);
@@ -69,7 +65,6 @@ internal sealed class LeaseService(
 
     public async Task<LeaseLeasesResponse> LeaseLeases(LeaseLeasesRequest request, CallContext call)
     {
-        using var span = GrainTrace.StartCall("ILeaseGrain/Leases");
         var caller = callers.Of(call);
         await leaders.ConfirmLeadership(call.CancellationToken);
         var response = new LeaseLeasesResponse { Header = member.NewHeader() };

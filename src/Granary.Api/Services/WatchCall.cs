@@ -124,6 +124,8 @@ internal sealed class WatchCall(
 
                 if (hasSpaceAgain)
                 {
+                    // This call is not part of the writer's trace.
+                    span?.Stop();
                     await hub.Resume(stream);
                 }
             }

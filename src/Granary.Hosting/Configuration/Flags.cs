@@ -248,6 +248,8 @@ internal static class Flags
                 (o, v) => Traced(o, tracing => tracing with { ServiceInstanceId = v })),
             .. Renamed("distributed-tracing-sampling-rate", "N", "Samples per million requests, for requests without a trace context (default: 0).",
                 (o, v) => Traced(o, tracing => tracing with { SamplesPerMillion = (int)Math.Min(FlagValues.UnsignedInt(v), 1_000_000) })),
+            new("distributed-tracing-keys", "", "Include the keys of requests in spans; values are never included (default: false).",
+                (o, v) => Traced(o, tracing => tracing with { IncludesKeys = FlagValues.Bool(v) }), IsOwn: true),
         ]),
     ];
 

@@ -193,5 +193,6 @@ internal sealed record ServerOptions
         WarningUnaryRequestDuration = WarningUnaryRequestDuration,
         ExtensiveMetrics = ExtensiveMetrics,
         BcryptCost = BcryptCost,
+        TracesKeys = Tracing?.IncludesKeys is true,
     };
 }

@@ -1,5 +1,4 @@
 using System.Buffers;
-using System.Diagnostics;
 using System.IO.Pipelines;
 using Google.Protobuf;
 using Granary.Api.Metrics;
@@ -42,10 +41,6 @@ internal sealed class LeanMethod(RpcMethod method, RequestPipeline pipeline, Rpc
     private static bool MayBeOrdinary(in ReadOnlySequence<byte> body) =>
         !GrpcFrames.TryReadHeader(body, out var isCompressed, out var size) || (!isCompressed && size <= MaxMessageBytes && body.Length <= GrpcFrames.HeaderBytes + size);
 
-    // The tags that the library gives a call's span.
-    private static void Tag(HttpContext http, StatusCode code) =>
-        Activity.Current?.AddTag("grpc.method", http.Request.Path.Value).AddTag("grpc.status_code", CallStatus.TextOf(code));
-
     private static Task<FlushResult> SendHeaders(HttpContext http)
     {
         http.Response.ContentType = CallStatus.ContentType;
@@ -72,12 +67,10 @@ internal sealed class LeanMethod(RpcMethod method, RequestPipeline pipeline, Rpc
                 metrics.CountStart(method.Path, call.ClientVersion)!.CountHandled(StatusCode.DeadlineExceeded);
             }
 
-            Tag(http, StatusCode.DeadlineExceeded);
             await deadline.Expiry!;
         }
         else if (response is not null)
         {
-            Tag(http, StatusCode.OK);
             call.BufferIfLarge();
             http.Response.ContentType = CallStatus.ContentType;
             await http.Response.StartAsync();
@@ -87,7 +80,6 @@ internal sealed class LeanMethod(RpcMethod method, RequestPipeline pipeline, Rpc
         }
         else if (failure is not null)
         {
-            Tag(http, failure.Error.Code);
             CallStatus.Write(http, failure.Error.Code, failure.Error.Text);
         }
         else

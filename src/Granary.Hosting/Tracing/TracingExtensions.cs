@@ -2,6 +2,7 @@ using Granary.Api;
 using Granary.Grains.Tracing;
 using Granary.Hosting.Configuration;
 using Granary.Replication.Commits;
+using OpenTelemetry;
 using OpenTelemetry.Exporter;
 using OpenTelemetry.Resources;
 using OpenTelemetry.Trace;
@@ -9,10 +10,10 @@ using OpenTelemetry.Trace;
 namespace Granary.Hosting.Tracing;
 
 /// <summary>
-/// Exports the spans of sampled requests over OTLP: RPC, grain call, evaluate, commit, apply. With tracing disabled, there is no listener and no span is
-/// created.
+/// Exports the spans of sampled requests over OTLP: RPC, grain call, write, evaluate, commit, apply. With tracing disabled, there is no listener and no
+/// span is created.
 /// </summary>
-internal static class TracingExtensions
+internal static partial class TracingExtensions
 {
     public static void AddGranaryTracing(this IServiceCollection services, TracingOptions? options)
     {
@@ -28,12 +29,25 @@ internal static class TracingExtensions
                 autoGenerateServiceInstanceId: false,
                 serviceInstanceId: options.ServiceInstanceId.Length > 0 ? options.ServiceInstanceId : null))
             .SetSampler(new ParentBasedSampler(new TraceIdRatioBasedSampler(options.SamplesPerMillion / 1e6)))
-            .AddAspNetCoreInstrumentation()
             .AddSource(GrainTrace.SourceName, CommitLogMetrics.Name)
-            .AddOtlpExporter(exporter =>
-            {
-                exporter.Protocol = OtlpExportProtocol.Grpc;
-                exporter.Endpoint = new Uri(options.Address.Contains("://", StringComparison.Ordinal) ? options.Address : "http://" + options.Address);
-            }));
+            .AddProcessor(provider => NewProcessor(options, provider.GetRequiredService<ILogger<ReportingExporter>>())));
+        services.AddSingleton<IOutgoingGrainCallFilter, GrainCallSpans>();
     }
+
+    // The library's options also come from its OTEL_* variables, such as the headers for a receiver that needs credentials.
+    private static BatchActivityExportProcessor NewProcessor(TracingOptions options, ILogger logger)
+    {
+        var exporter = new OtlpExporterOptions
+        {
+            Protocol = OtlpExportProtocol.Grpc,
+            Endpoint = new Uri(options.Address.Contains("://", StringComparison.Ordinal) ? options.Address : "http://" + options.Address),
+        };
+        LogDestination(logger, exporter.Endpoint.Authority, options.ServiceName, options.SamplesPerMillion);
+        var batch = exporter.BatchExportProcessorOptions;
+        return new BatchActivityExportProcessor(
+            new ReportingExporter(exporter, logger), batch.MaxQueueSize, batch.ScheduledDelayMilliseconds, batch.ExporterTimeoutMilliseconds, batch.MaxExportBatchSize);
+    }
+
+    [LoggerMessage(1, LogLevel.Information, "Exporting traces to {Address} as service {Service}: {Rate} per million requests, and each request with a sampled traceparent header.")]
+    private static partial void LogDestination(ILogger logger, string address, string service, int rate);
 }

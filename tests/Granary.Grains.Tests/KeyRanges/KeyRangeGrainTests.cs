@@ -54,7 +54,7 @@ public sealed class KeyRangeGrainTests
     }
 
     [Fact]
-    public async Task The_span_of_the_evaluation_is_a_child_of_the_followers_call()
+    public async Task The_span_of_a_forwarded_write_outlives_its_canceled_call_and_shows_the_commit()
     {
         await using var silos = await TwoSilos.Start();
         using var request = new Activity("request") { ActivityTraceFlags = ActivityTraceFlags.Recorded }.Start();
@@ -70,11 +70,22 @@ public sealed class KeyRangeGrainTests
         ActivitySource.AddActivityListener(listener);
 
         using var call = GrainTrace.StartCall("IKeyRangeGrain/Put");
-        await silos.Put("traced", Stop);
+        using var calls = new InstrumentSum(silos.Leader.GetRequiredService<KeyRangeMetrics>().ActiveCalls);
+        using var caller = new CancellationTokenSource();
+        silos.Log.Stall();
+        var put = silos.Put("traced", caller.Token);
+        await silos.Log.Stalled.WaitAsync(TwoSilos.Timeout, Stop);
+        await TwoSilos.WaitUntil("the leader counts the call", () => calls.Value == 1);
+        await caller.CancelAsync();
+        await Assert.ThrowsAnyAsync<OperationCanceledException>(() => put.WaitAsync(TwoSilos.Timeout, Stop));
+        await TwoSilos.WaitUntil("the call ends on the leader", () => calls.Value == 0);
+        silos.Log.Resume();
+        await TwoSilos.WaitUntil("the write's span ends", () => spans.Any(static span => span.OperationName == "write"));
 
-        var evaluation = Assert.Single(spans, static span => span.OperationName == "evaluate");
-        Assert.Equal(call!.SpanId, evaluation.ParentSpanId);
-        Assert.Null(evaluation.Parent);
+        var write = Assert.Single(spans, static span => span.OperationName == "write");
+        Assert.Equal(("committed", true), (write.GetTagItem("granary.write.outcome"), write.GetTagItem("granary.write.canceled")));
+        Assert.Equal(call!.SpanId, write.ParentSpanId);
+        Assert.Null(write.Parent);
     }
 
     /// <summary>Queues a write after a batch that the log holds up, cancels it, and checks that only its neighbors are written.</summary>
