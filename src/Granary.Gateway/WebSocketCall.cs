@@ -21,15 +21,19 @@ internal static class WebSocketCall
         var token = http.WebSockets.WebSocketRequestedProtocols is [Bearer, var given, ..] ? given : null;
         using var socket = await http.WebSockets.AcceptWebSocketAsync(token is null ? null : Bearer);
         using var ended = CancellationTokenSource.CreateLinkedTokenSource(http.RequestAborted);
+
+        // Canceling a send resets the connection, so a message in progress gets time to finish before the client's close is acknowledged.
+        using var aborted = CancellationTokenSource.CreateLinkedTokenSource(http.RequestAborted);
+        using var closing = ended.Token.Register(() => aborted.CancelAfter(ClosingTime));
         var requests = new Pipe();
         var receiving = Receive(socket, requests.Writer, ended);
         try
         {
-            await serve(new JsonExchange(http, requests.Reader, new WebSocketResponder(socket, ended.Token), token, ended.Token));
+            await serve(new JsonExchange(http, requests.Reader, new WebSocketResponder(socket, ended.Token, aborted.Token), token, ended.Token));
 
             // Discard any further requests.
             await requests.Reader.CompleteAsync();
-            await socket.CloseOutputAsync(WebSocketCloseStatus.NormalClosure, null, ended.Token);
+            await socket.CloseOutputAsync(WebSocketCloseStatus.NormalClosure, null, aborted.Token);
             ended.CancelAfter(ClosingTime);
             await receiving;
         }

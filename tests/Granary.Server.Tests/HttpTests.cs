@@ -258,6 +258,28 @@ public sealed class HttpTests
     }
 
     [Fact]
+    public async Task A_client_that_closes_its_WebSocket_during_a_message_gets_the_close_handshake()
+    {
+        await using var server = await InProcessServer.Start(Stop);
+        using var counters = new Counters(server);
+        using var socket = new ClientWebSocket();
+        await socket.ConnectAsync(new Uri($"ws://{server.Channel.Target}/v3/watch"), Stop);
+        await socket.SendAsync("""{"create_request":{"key":"Zm9v"}}"""u8.ToArray(), WebSocketMessageType.Text, endOfMessage: true, Stop);
+        await socket.ReceiveAsync(new byte[1000], Stop);
+
+        // More than the connection buffers, so the server is blocked in a send.
+        for (var i = 0; i < 16; i++)
+        {
+            await server.Kv.PutAsync(new PutRequest { Key = ByteString.CopyFromUtf8("foo"), Value = ByteString.CopyFrom(new byte[1 << 20]) }, cancellationToken: Stop);
+        }
+
+        await socket.CloseOutputAsync(WebSocketCloseStatus.NormalClosure, null, Stop);
+        await Eventually.Holds("its watcher is freed", () => Task.FromResult(counters["granary.watch.watchers"] == 0), TimeSpan.FromSeconds(60), Stop);
+        await socket.CloseAsync(WebSocketCloseStatus.NormalClosure, null, Stop);
+        Assert.Equal(WebSocketCloseStatus.NormalClosure, socket.CloseStatus);
+    }
+
+    [Fact]
     public async Task A_fault_in_one_request_is_that_requests_only_and_is_logged_with_its_trace()
     {
         await using var server = await InProcessServer.Start(Stop);
