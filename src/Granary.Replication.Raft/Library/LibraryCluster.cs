@@ -117,7 +117,17 @@ internal sealed class LibraryCluster : RaftCluster<Peer>
     }
 
     /// <summary>Steps down if this member is the leader.</summary>
-    public async Task Resign() => await ResignAsync(CancellationToken.None);
+    public async Task Resign()
+    {
+        try
+        {
+            await ResignAsync(CancellationToken.None);
+        }
+        catch (Exception exception) when (exception is OperationCanceledException or ObjectDisposedException)
+        {
+            // The node is stopping, which also ends its term.
+        }
+    }
 
     /// <summary>Starts an election without waiting for the election timeout. The library has no such operation, so its timer is restarted with no delay.</summary>
     public async Task CampaignNow()
