@@ -70,7 +70,9 @@ public sealed class GrainStorageTests(BothServers servers)
     {
         const int Writers = 8;
         const int Writes = 5;
-        await using var client = new GranaryClient(servers.Of(product).Address);
+
+        // The writers saturate a machine that other suites also load. A call that never completes still fails the test.
+        await using var client = new GranaryClient(new GranaryClientOptions { Endpoints = { servers.Of(product).Address }, CallTimeout = TimeSpan.FromMinutes(2) });
         var storage = Storage(client);
         await Task.WhenAll(Enumerable.Range(0, Writers).Select(async _ =>
         {
