@@ -7,6 +7,7 @@ using Granary.Api.Metrics;
 using Granary.Api.Pipeline;
 using Granary.Api.Routing;
 using Granary.Api.Services;
+using Granary.Api.Usage;
 
 namespace Granary.Api;
 
@@ -24,6 +25,8 @@ internal static class ApiRegistration
         services.AddSingleton(provider => new RpcMetrics(EtcdServices.All, provider.GetRequiredService<IMeterFactory>(), options.ExtensiveMetrics));
         services.AddSingleton<SlowRequests>();
         services.AddSingleton<CallAudit>();
+        services.AddSingleton<CallSampling>();
+        services.AddSingleton<UserRates>();
         services.AddSingleton<Quota>();
         services.AddSingleton<CallErrors>();
         services.AddSingleton<LongRunningCalls>();
@@ -53,6 +56,8 @@ internal static class ApiRegistration
         services.AddSingleton<MaintenanceService>();
         services.AddSingleton<ClusterService>();
         services.AddSingleton<AuthService>();
+        services.AddSingleton<ClusterLoads>();
+        services.AddSingleton<KeyspaceAdminService>();
         _ = options.IsCluster ? services.AddSingleton<IMembers, ClusterMembers>() : services.AddSingleton<IMembers, SoleMember>();
     }
 }

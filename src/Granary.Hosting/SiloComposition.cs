@@ -23,6 +23,7 @@ internal static class SiloComposition
             CompactionBatchLimit = options.CompactionBatchLimit,
             CompactionSleepInterval = options.CompactionSleepInterval,
             AutoCompaction = options.AutoCompaction,
+            Balancing = options.Balancing,
             ResponseMemoryBytes = options.ResponseMemoryBytes,
         });
         silo.Services.AddSingleton<SiloFailure>();

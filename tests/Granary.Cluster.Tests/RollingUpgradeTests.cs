@@ -21,16 +21,16 @@ public sealed class RollingUpgradeTests : RaftTest
         await Restart(last, isNext: false);
         await Restart(second, isNext: false);
         await Restart(second, isNext: true);
-        Assert.Equal(1, await ClusterVersion(first));
+        Assert.Equal(NextRelease.Version - 1, await ClusterVersion(first));
         Assert.False(await HasNewTable());
 
         await Restart(last, isNext: true);
-        await Eventually.Holds("the version has risen", async () => await ClusterVersion(first) == 2, Generous, Stop);
+        await Eventually.Holds("the version has risen", async () => await ClusterVersion(first) == NextRelease.Version, Generous, Stop);
         Assert.Equal(engine == ClusterEngine.Postgres, await HasNewTable());
 
         await first.Stop(Stop);
         NextRelease.Set(first, isNext: false);
-        await AssertRefused(first, "the cluster has version 2, but this release supports up to 1");
+        await AssertRefused(first, $"the cluster has version {NextRelease.Version}, but this release supports up to {NextRelease.Version - 1}");
         NextRelease.Set(first, isNext: true);
         await first.StartAgain(Stop);
         await AssertEqualReplicas(group.Servers);

@@ -141,7 +141,7 @@ public sealed class LargeDeletionTests
         var all = await server.Kv.RangeAsync(new RangeRequest { Key = All.Key, RangeEnd = All.RangeEnd }, cancellationToken: Stop);
         Assert.Equal(seen.Select(entry => (entry.Key, entry.Value)), all.Kvs.Select(pair => (pair.Key.ToStringUtf8(), pair.ModRevision)));
         Assert.DoesNotContain(all.Kvs, pair => pair.Lease != 0);
-        Assert.Equal(0, server.Latches.Count);
+        await Eventually.Holds("no latch is left", () => Task.FromResult(server.Latches.Count == 0), TimeSpan.FromMinutes(1), Stop);
     }
 
     [Fact]

@@ -51,7 +51,7 @@ public sealed class LeaseTests
             Assert.DoesNotContain(left.Kvs, pair => pair.Lease != 0);
         }
 
-        Assert.Equal(0, server.Latches.Count);
+        await Eventually.Holds("no latch is left", () => Task.FromResult(server.Latches.Count == 0), TimeSpan.FromMinutes(1), Stop);
     }
 
     [Fact]

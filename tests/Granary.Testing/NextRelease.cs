@@ -2,11 +2,14 @@ using System.Reflection;
 
 namespace Granary.Testing;
 
-/// <summary>Makes this build act as a later release, which supports cluster version 2 and has a PostgreSQL schema step for it.</summary>
+/// <summary>Makes this build act as a later release, which supports the next cluster version and has a PostgreSQL schema step for it.</summary>
 public static class NextRelease
 {
+    /// <summary>The cluster version that it supports.</summary>
+    public const int Version = 3;
+
     /// <summary>The table that the schema step creates.</summary>
-    public const string Table = "of_version_2";
+    public const string Table = "of_next_version";
 
     private const string HooksVariable = "DOTNET_STARTUP_HOOKS";
 
@@ -19,9 +22,9 @@ public static class NextRelease
 
     internal static void Emulate()
     {
-        Property("Granary.Replication.Engines.ClusterVersion, Granary.Replication", "Supported").SetValue(null, 2);
+        Property("Granary.Replication.Engines.ClusterVersion, Granary.Replication", "Supported").SetValue(null, Version);
         var steps = (List<(int, string)>)Property("Granary.Replication.Postgres.PostgresSchema, Granary.Replication.Postgres", "LaterSteps").GetValue(null)!;
-        steps.Add((2, $"CREATE TABLE {{0}}.{Table} ()"));
+        steps.Add((Version, $"CREATE TABLE {{0}}.{Table} ()"));
     }
 
     private static PropertyInfo Property(string type, string name) =>

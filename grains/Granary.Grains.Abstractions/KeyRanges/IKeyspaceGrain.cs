@@ -1,6 +1,7 @@
 using Google.Protobuf;
 using Granary.Mvcc.Auth;
 using Granary.Protos;
+using Granary.Protos.Admin;
 
 namespace Granary.Grains.KeyRanges;
 
@@ -11,6 +12,14 @@ namespace Granary.Grains.KeyRanges;
 [Alias("Granary.IKeyspaceGrain")]
 public interface IKeyspaceGrain : IGrainWithStringKey
 {
+    /// <summary>Executes a put that its range could not: the range was split or merged, or a quota's usage is pending.</summary>
+    [Alias("Put")]
+    ValueTask<PutResponse> Put(PutRequest request, [Immutable] Caller caller, CancellationToken cancellationToken);
+
+    /// <summary>Executes a grant whose range was split or merged.</summary>
+    [Alias("Grant")]
+    ValueTask<LeaseGrantResponse> Grant(LeaseGrantRequest request, [Immutable] Caller caller, CancellationToken cancellationToken);
+
     /// <inheritdoc cref="IRangeWriter.DeleteRange"/>
     [Alias("DeleteRange")]
     ValueTask<DeleteRangeResponse?> DeleteRange(DeleteRangeRequest request, [Immutable] Caller caller, ResponseReservation? reservation, CancellationToken cancellationToken);
@@ -30,6 +39,16 @@ public interface IKeyspaceGrain : IGrainWithStringKey
     /// <returns>A log index. A replica that has applied it contains the change.</returns>
     [Alias("SetAlarm")]
     ValueTask<long> SetAlarm(AlarmMember alarm, bool isUp, [Immutable] Caller caller);
+
+    /// <summary>Splits a range or merges two, between two of their batches. The parameters are those of <see cref="Mvcc.Keys.RangeChange"/>.</summary>
+    /// <returns>As <see cref="SetAlarm"/>.</returns>
+    [Alias("ChangeRanges")]
+    ValueTask<long> ChangeRanges(ByteString key, bool isSplit, bool isAutomatic, [Immutable] Caller caller, CancellationToken cancellationToken);
+
+    /// <summary>Sets a limit, or removes it if it has no maximum.</summary>
+    /// <returns>As <see cref="SetAlarm"/>.</returns>
+    [Alias("ChangeLimit")]
+    ValueTask<long> ChangeLimit(Limit limit, [Immutable] Caller caller, CancellationToken cancellationToken);
 
     /// <summary>Changes users, roles or whether authentication is enabled.</summary>
     /// <param name="request">The requested change.</param>

@@ -5,7 +5,7 @@ namespace Granary.Grains.KeyRanges;
 
 /// <summary>
 /// Writes to one range of the keyspace, from any silo. Every method throws <see cref="Mvcc.Errors.EtcdException"/>. A call that is canceled before it is
-/// evaluated is never written.
+/// evaluated is never written. A write to a range that has been split or merged is passed on to the <see cref="IKeyspaceGrain"/>.
 /// </summary>
 public interface IRangeWriter
 {
@@ -31,7 +31,7 @@ public interface IRangeWriter
     [Alias("Grant")]
     ValueTask<LeaseGrantResponse> Grant(LeaseGrantRequest request, [Immutable] Caller caller, CancellationToken cancellationToken);
 
-    /// <summary>Revokes a lease and deletes its keys at one revision. Valid only if this is the only range.</summary>
+    /// <summary>Revokes a lease and deletes its keys at one revision. If it has keys in other ranges, the call is passed on.</summary>
     [Alias("Revoke")]
     ValueTask<LeaseRevokeResponse> Revoke(LeaseRevokeRequest request, [Immutable] Caller caller, CancellationToken cancellationToken);
 }

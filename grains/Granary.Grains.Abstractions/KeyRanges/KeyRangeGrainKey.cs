@@ -13,6 +13,8 @@ public static class KeyRangeGrainKey
 
     public static string OfKeyspace(long term) => term.ToString(CultureInfo.InvariantCulture);
 
+    public static RangeId Range(string key) => new(long.Parse(key.AsSpan(key.IndexOf('/', StringComparison.Ordinal) + 1), NumberStyles.None, CultureInfo.InvariantCulture));
+
     public static long Term(string key)
     {
         var slash = key.IndexOf('/', StringComparison.Ordinal);

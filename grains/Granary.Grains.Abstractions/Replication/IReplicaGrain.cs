@@ -1,3 +1,6 @@
+using Google.Protobuf;
+using Granary.Grains.Usage;
+
 namespace Granary.Grains.Replication;
 
 /// <summary>Lets other silos query one silo's replica. Its key is the silo's address.</summary>
@@ -19,4 +22,8 @@ public interface IReplicaGrain : IGrainWithStringKey
     /// </summary>
     [Alias("HashAt")]
     ValueTask<ReplicaHash?> HashAt(long revision, CancellationToken cancellationToken);
+
+    /// <summary>The member's recent requests, and its watchers of a prefix unless that is null. It requires cluster version 2.</summary>
+    [Alias("Load")]
+    ValueTask<MemberLoad> Load(ByteString? watchedPrefix, CancellationToken cancellationToken);
 }

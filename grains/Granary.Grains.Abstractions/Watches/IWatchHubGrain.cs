@@ -1,3 +1,5 @@
+using Google.Protobuf;
+using Granary.Grains.Usage;
 using Granary.Mvcc.Auth;
 using Granary.Protos;
 
@@ -5,7 +7,7 @@ namespace Granary.Grains.Watches;
 
 /// <summary>
 /// Delivers events to one silo's watchers. Its key is the silo's address, and a watch stream is identified by a number from the silo's
-/// registry. The methods return nothing: every response goes through the stream's send buffer, in order with its events.
+/// registry. Every response to a client goes through the stream's send buffer, in order with its events.
 /// </summary>
 [Alias("Granary.IWatchHubGrain")]
 public interface IWatchHubGrain : IGrainWithStringKey
@@ -37,6 +39,10 @@ public interface IWatchHubGrain : IGrainWithStringKey
     /// <summary>Reports that the stream's send buffer has capacity again after it was full.</summary>
     [Alias("Resume")]
     ValueTask Resume(long stream);
+
+    /// <summary>Returns a bounded sample of the watchers whose first key has a prefix.</summary>
+    [Alias("Sample")]
+    ValueTask<WatcherSample[]> Sample(ByteString prefix);
 
     /// <summary>Frees all watchers of a stream.</summary>
     [Alias("Close")]

@@ -1,9 +1,11 @@
+using Granary.Grains.Balancing;
 using Granary.Grains.KeyRanges;
 using Granary.Grains.Leases;
 using Granary.Grains.Maintenance;
 using Granary.Grains.Placement;
 using Granary.Grains.Replication;
 using Granary.Grains.Serialization;
+using Granary.Grains.Usage;
 using Granary.Grains.Watches;
 using Granary.Replication.Commits;
 using Granary.Replication.Engines;
@@ -39,6 +41,9 @@ public static class GranaryGrainsExtensions
         services.AddSingleton<IHostedService>(provider => provider.GetRequiredService<CompactionWorker>());
         services.AddSingleton(options.AutoCompaction);
         services.AddHostedService<AutoCompaction>();
+        services.AddSingleton(options.Balancing);
+        services.AddHostedService<RangeBalancer>();
+        services.AddSingleton<RequestSamples>().AddSingleton<MemberLoads>().AddHostedService<UsageScans>();
         services.AddGranarySerialization();
         services.AddSingleton<WatchStreams>();
         services.AddSingleton<HistoryPin>();

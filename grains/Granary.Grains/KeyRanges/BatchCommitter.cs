@@ -1,89 +1,109 @@
 using System.Diagnostics;
+using Granary.Grains.Balancing;
 using Granary.Mvcc.Errors;
 using Granary.Mvcc.Evaluation;
+using Granary.Mvcc.Keys;
+using Granary.Protos;
 using Granary.Replication.Commits;
 using Granary.Storage.Replicas;
 
 namespace Granary.Grains.KeyRanges;
 
 /// <summary>
-/// Evaluates the writes of one range, appends them to the log and responds. Only the range's grain uses it, on its scheduler.
+/// Evaluates writes to some ranges, appends them to the log and responds. It is used on one grain's scheduler, by the exclusive writer of those ranges: a
+/// range's grain, or the holder of their latch.
 /// </summary>
 /// <remarks>
 /// The grain awaits each commit before it starts the next, so a batch is evaluated on a state that contains all earlier writes of its
-/// range. Other ranges may still invalidate it; the log then reports a conflict, and the batch is re-evaluated. No caller gets a result
-/// from an evaluation that conflicted. Every committed batch is reported to the large deletions, whose read sets it may have changed.
+/// ranges. Other ranges may still invalidate it; the log then reports a conflict, and the batch is re-evaluated. No caller gets a result
+/// from an evaluation that conflicted. A write that does not belong to the ranges fails with a <see cref="RangeMovedException"/>.
 /// </remarks>
-internal sealed class BatchCommitter(
-    long term, Replica replica, ICommitLog log, LargeDeletionQueue largeDeletions, KeyRangeOptions options, KeyRangeMetrics metrics)
+internal sealed class BatchCommitter(long term, IReadOnlyList<RangeId> ranges, Replica replica, ICommitLog log, KeyRangeOptions options, KeyRangeMetrics metrics)
 {
     // After this many conflicts a batch is retried one request at a time, which removes the dependencies among its own requests.
     private const int ConflictsBeforeSingles = 3;
     private const int MaxConflicts = 100;
 
-    /// <summary>Commits or fails every write of a batch, and leaves the list empty. Large deletions go to their own queue instead.</summary>
-    public async Task Commit(List<PendingWrite> batch)
-    {
-        var max = int.MaxValue;
-        while (batch.Count > 0)
-        {
-            try
-            {
-                batch.RemoveRange(0, await CommitPrefix(batch, max, evaluatesLarge: false));
-            }
-            catch (EtcdException exception) when (exception.Error == EtcdError.RequestTooLarge && max > 1)
-            {
-                // Not every write is too large. Retry them one by one, so that only the oversized one fails.
-                max = 1;
-            }
-            catch (EtcdException exception) when (exception.Error == EtcdError.RequestTooLarge)
-            {
-                batch[0].Fail(exception);
-                batch.RemoveAt(0);
-                max = int.MaxValue;
-            }
-            catch (Exception exception)
-            {
-                foreach (var write in batch)
-                {
-                    write.Fail(exception);
-                }
+    // A batch is closed after this much evaluation, so that expensive writes delay neither their batch's responses nor a latch for long.
+    private static readonly long MaxEvaluationTicks = Stopwatch.Frequency / 50;
 
-                batch.Clear();
-            }
+    // 1 while the write that made a batch too large for the log is being sought.
+    private int _maxWrites = int.MaxValue;
+
+    /// <summary>Receives each deletion that is too large for a batch.</summary>
+    public required Action<PendingWrite> OnLarge { get; init; }
+
+    /// <summary>Receives each committed batch.</summary>
+    public Action<BatchEvaluation>? OnCommitted { get; init; }
+
+    /// <summary>Receives the cost of each evaluation.</summary>
+    public RangeActivity? Activity { get; init; }
+
+    /// <summary>Commits or fails writes from the start of the list, as many as fit into one batch, and removes them.</summary>
+    public async Task CommitNext(List<PendingWrite> writes)
+    {
+        try
+        {
+            writes.RemoveRange(0, await CommitPrefix(writes, _maxWrites, evaluatesLarge: false));
         }
+        catch (EtcdException exception) when (exception.Error == EtcdError.RequestTooLarge && _maxWrites > 1)
+        {
+            // Not every write is too large. Retry them one by one, so that only the oversized one fails.
+            _maxWrites = 1;
+        }
+        catch (EtcdException exception) when (exception.Error == EtcdError.RequestTooLarge)
+        {
+            writes[0].Fail(exception);
+            writes.RemoveAt(0);
+            _maxWrites = int.MaxValue;
+        }
+        catch (Exception exception)
+        {
+            writes.ForEach(write => write.Fail(exception));
+            writes.Clear();
+        }
+
+        _maxWrites = writes.Count == 0 ? int.MaxValue : _maxWrites;
     }
 
-    /// <summary>Commits an evaluated large deletion between two batches, or re-evaluates it if they have changed its read set.</summary>
-    public async Task Commit(LargeDeletion large)
+    /// <summary>
+    /// Commits or fails a large deletion that was evaluated in the background. After its last optimistic attempt it is re-evaluated here, which blocks the ranges.
+    /// </summary>
+    /// <returns>False if its read set has changed, and it must be evaluated in the background again.</returns>
+    public async Task<bool> TryCommit(LargeDeletion large)
     {
         var write = large.Write;
-        using (large)
+        try
         {
-            try
+            // The sequencer checks that a lease still has the keys that it had in the deletion's own view.
+            using (var now = replica.View())
             {
-                if (large.Evaluation.IsIdle || (!large.IsOutdated && await Append(large)))
+                if (!now.State.Ranges!.Contains(ranges) || !Covers(write, now))
                 {
-                    write.Respond();
-                    return;
+                    throw new RangeMovedException();
                 }
+            }
 
-                metrics.Conflicts.Add(1);
-                if (++write.Attempts < LargeDeletion.MaxAttempts)
-                {
-                    largeDeletions.Add(write);
-                    largeDeletions.Evaluate();
-                }
-                else
-                {
-                    await CommitPrefix([write], 1, evaluatesLarge: true);
-                }
-            }
-            catch (Exception exception)
+            if (large.Evaluation.IsIdle || (!large.IsOutdated && await Append(large.Evaluation, large.View, write.Trace == default ? [] : [write.Trace])))
             {
-                write.Fail(exception);
+                write.Respond();
+                return true;
             }
+
+            metrics.Conflicts.Add(1);
+            if (++write.Attempts < LargeDeletion.MaxAttempts)
+            {
+                return false;
+            }
+
+            await CommitPrefix([write], 1, evaluatesLarge: true);
         }
+        catch (Exception exception)
+        {
+            write.Fail(exception);
+        }
+
+        return true;
     }
 
     /// <summary>Evaluates and commits writes from the start of the list. Returns the number of writes processed.</summary>
@@ -93,15 +113,26 @@ internal sealed class BatchCommitter(
         {
             var start = Stopwatch.GetTimestamp();
             using var view = replica.View();
+            if (!view.State.Ranges!.Contains(ranges))
+            {
+                throw new RangeMovedException();
+            }
+
             var evaluation = new BatchEvaluation(view, evaluatesLarge, options.MaxBatchChanges);
             List<ActivityContext>? sampled = null;
             List<PendingWrite>? large = null;
             var max = conflicts < ConflictsBeforeSingles ? Math.Min(batch.Count, maxWrites) : 1;
             var count = 0;
-            while (count < max && evaluation.ChangeCount < options.MaxBatchChanges && evaluation.SupersededBytes < options.MaxBatchBytes)
+            var evaluated = start;
+            while (count < max && evaluated - start < MaxEvaluationTicks
+                && evaluation.ChangeCount < options.MaxBatchChanges && evaluation.SupersededBytes < options.MaxBatchBytes)
             {
                 var write = batch[count++];
-                if (!write.TryEvaluate(evaluation))
+                if (!Covers(write, view))
+                {
+                    write.Skip(new RangeMovedException());
+                }
+                else if (!write.TryEvaluate(evaluation))
                 {
                     (large ??= []).Add(write);
                 }
@@ -109,6 +140,10 @@ internal sealed class BatchCommitter(
                 {
                     (sampled ??= []).Add(write.Trace);
                 }
+
+                var before = evaluated;
+                evaluated = Stopwatch.GetTimestamp();
+                Activity?.Record(write.Request, evaluated - before, evaluated);
             }
 
             for (var i = 0; sampled is not null && i < count; i++)
@@ -116,16 +151,13 @@ internal sealed class BatchCommitter(
                 batch[i].Span?.InBatch(count, conflicts);
             }
 
-            var evaluated = Stopwatch.GetTimestamp();
             metrics.BatchRequests.Record(batch.Count);
             metrics.Evaluation.Record(Stopwatch.GetElapsedTime(start, evaluated).TotalSeconds);
 
             // A request that changed nothing may have read what this batch is about to write, so all responses wait for the commit.
-            if (evaluation.IsIdle
-                || await log.Append(new CommitBatch(evaluation, view.State.AppliedIndex, term, view.State.Ranges!.Version, null, sampled ?? [])) == AppendOutcome.Committed)
+            if (evaluation.IsIdle || await Append(evaluation, view, sampled ?? []))
             {
                 metrics.Commit.Record(Stopwatch.GetElapsedTime(evaluated).TotalSeconds);
-                largeDeletions.CheckOverlap(evaluation);
                 for (var i = 0; i < count; i++)
                 {
                     if (large?.Contains(batch[i]) != true)
@@ -134,8 +166,7 @@ internal sealed class BatchCommitter(
                     }
                 }
 
-                large?.ForEach(largeDeletions.Add);
-                largeDeletions.Evaluate();
+                large?.ForEach(OnLarge);
                 return count;
             }
 
@@ -145,17 +176,20 @@ internal sealed class BatchCommitter(
         throw new EtcdException(EtcdError.Timeout);
     }
 
-    private async Task<bool> Append(LargeDeletion large)
+    // Other requests name their keys, and were routed by them. A lease may have gained keys in other ranges since its revocation was routed.
+    private bool Covers(PendingWrite write, ReplicaView view) =>
+        write.Request is not LeaseRevokeRequest revoke
+        || (view.State.Ranges is { Count: 1 } sole && ranges.Contains(sole.IdAt(0)))
+        || RangesTouched.OfLease(revoke.ID, view).All(position => ranges.Contains(view.State.Ranges!.IdAt(position)));
+
+    private async ValueTask<bool> Append(BatchEvaluation evaluation, ReplicaView view, IReadOnlyList<ActivityContext> sampled)
     {
-        var state = large.View.State;
-        var batch = new CommitBatch(
-            large.Evaluation, state.AppliedIndex, term, state.Ranges!.Version, null, large.Write.Trace == default ? [] : [large.Write.Trace]);
-        if (await log.Append(batch) != AppendOutcome.Committed)
+        if (await log.Append(new CommitBatch(evaluation, view.State.AppliedIndex, term, ranges, sampled)) != AppendOutcome.Committed)
         {
             return false;
         }
 
-        largeDeletions.CheckOverlap(large.Evaluation);
+        OnCommitted?.Invoke(evaluation);
         return true;
     }
 }

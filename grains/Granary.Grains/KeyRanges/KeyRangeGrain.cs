@@ -1,6 +1,7 @@
 using Granary.Grains.Placement;
 using Granary.Mvcc.Auth;
 using Granary.Mvcc.Errors;
+using Granary.Mvcc.Keys;
 using Granary.Protos;
 using Granary.Replication.Commits;
 using Granary.Storage.Replicas;
@@ -16,6 +17,7 @@ namespace Granary.Grains.KeyRanges;
 /// <remarks>
 /// The grain is reentrant, but only its pump commits, and at most one pump runs. So one batch is in flight at a time, and a latch is
 /// granted only when none is. Every write, local or forwarded, reaches the pump through the queue of the <see cref="LocalRangeWriter"/>.
+/// The range's bounds never change. A split or a merge latches it and retires it; the grain then passes its writes on, and deactivates.
 /// </remarks>
 [Reentrant, LeaderPlacement, GrainDirectory(HomeDirectory.OfTerms)]
 internal sealed class KeyRangeGrain : Grain, IKeyRangeGrain
@@ -25,6 +27,12 @@ internal sealed class KeyRangeGrain : Grain, IKeyRangeGrain
     // While a silo stops, its other grains may still have writes to make.
     private static readonly TimeSpan ShutdownGracePeriod = TimeSpan.FromSeconds(1);
 
+    // Calls that were routed by the old map still arrive for a moment, and each would activate a retired range's grain again.
+    private static readonly TimeSpan RetirementDelay = TimeSpan.FromSeconds(2);
+
+    private readonly string _key;
+    private readonly Replica _replica;
+    private readonly RangeWriters _writers;
     private readonly LocalRangeWriter _writer;
     private readonly LatchQueue _latches;
     private readonly LargeDeletionQueue _large;
@@ -33,14 +41,25 @@ internal sealed class KeyRangeGrain : Grain, IKeyRangeGrain
     private Task _pump = Task.CompletedTask;
     private bool _isDeactivating;
 
+    // The last map that was checked for this range, and the timer that runs once the range is gone from it.
+    private RangeMap? _checkedMap;
+    private IGrainTimer? _retirement;
+
     public KeyRangeGrain(
         IGrainContext context, RangeWriters writers, Replica replica, ICommitLog log, LatchTable latches, KeyRangeOptions options, KeyRangeMetrics metrics)
     {
-        var key = context.GrainId.Key.ToString()!;
-        _writer = writers.Own(key);
+        _key = context.GrainId.Key.ToString()!;
+        _replica = replica;
+        _writers = writers;
+        _writer = writers.Own(_key);
         _latches = new LatchQueue(latches, options.LatchCheckInterval);
         _large = new LargeDeletionQueue(replica, options.MaxBatchChanges, PumpIfIdle);
-        _committer = new BatchCommitter(KeyRangeGrainKey.Term(key), replica, log, _large, options, metrics);
+        _committer = new BatchCommitter(KeyRangeGrainKey.Term(_key), [KeyRangeGrainKey.Range(_key)], replica, log, options, metrics)
+        {
+            OnLarge = _large.Add,
+            OnCommitted = _large.CheckOverlap,
+            Activity = _writer.Activity,
+        };
     }
 
     public override async Task OnDeactivateAsync(DeactivationReason reason, CancellationToken cancellationToken)
@@ -52,7 +71,7 @@ internal sealed class KeyRangeGrain : Grain, IKeyRangeGrain
 
         _isDeactivating = true;
         FailIfStopping(reason);
-        _large.Stop();
+        _large.Stop(_retirement is null ? new EtcdException(EtcdError.Stopped) : new RangeMovedException());
         _latches.FailAll(new EtcdException(EtcdError.Stopped));
 
         try
@@ -64,6 +83,13 @@ internal sealed class KeyRangeGrain : Grain, IKeyRangeGrain
         finally
         {
             FailIfStopping(reason);
+            if (_retirement is not null)
+            {
+                _writers.Retire(_key);
+            }
+
+            // The writer is kept, also after its term.
+            _writer.Activity.Clear();
             _writer.Detach();
         }
     }
@@ -132,12 +158,40 @@ internal sealed class KeyRangeGrain : Grain, IKeyRangeGrain
         try
         {
             await ProcessQueued();
+            CheckRetirement();
         }
         catch (Exception exception)
         {
             // Fail the queued writes. The next write wakes the grain again.
             _writer.Queue.FailAll(exception);
         }
+    }
+
+    private void CheckRetirement()
+    {
+        var map = _replica.State.Ranges!;
+        if (ReferenceEquals(map, _checkedMap) || _retirement is not null || _isDeactivating)
+        {
+            return;
+        }
+
+        // A follower may route to a new range before the leader has applied its record.
+        _checkedMap = map;
+        var range = KeyRangeGrainKey.Range(_key);
+        if (!map.Contains([range]) && range.Value < map.LastId.Value)
+        {
+            _retirement = this.RegisterGrainTimer(DeactivateIfIdle, RetirementDelay, RetirementDelay);
+        }
+    }
+
+    private Task DeactivateIfIdle()
+    {
+        if (_pump.IsCompleted)
+        {
+            DeactivateOnIdle();
+        }
+
+        return Task.CompletedTask;
     }
 
     /// <summary>Processes all queued work.</summary>
@@ -153,33 +207,30 @@ internal sealed class KeyRangeGrain : Grain, IKeyRangeGrain
 
             if (_large.TryTake(out var large))
             {
-                await _committer.Commit(large);
+                using (large)
+                {
+                    if (!await _committer.TryCommit(large))
+                    {
+                        _large.Add(large.Write);
+                    }
+                }
             }
 
-            if (_isDeactivating)
+            if (_batch.Count == 0 && !_isDeactivating)
             {
-                if (_large.HasEvaluated)
-                {
-                    continue;
-                }
+                _writer.Queue.TakeBatch(_batch);
+            }
 
+            if (_batch.Count > 0)
+            {
+                // The grain receives no calls while it has work, and must not be collected as idle.
+                DelayDeactivation(MaxBatchDuration);
+                await _committer.CommitNext(_batch);
+            }
+            else if (!_large.HasEvaluated && (_isDeactivating || (_latches.IsEmpty && _writer.Queue.TryMarkIdle())))
+            {
                 return;
             }
-
-            _writer.Queue.TakeBatch(_batch);
-            if (_batch.Count == 0)
-            {
-                if (!_large.HasEvaluated && _latches.IsEmpty && _writer.Queue.TryMarkIdle())
-                {
-                    return;
-                }
-
-                continue;
-            }
-
-            // The grain receives no calls while it has work, and must not be collected as idle.
-            DelayDeactivation(MaxBatchDuration);
-            await _committer.Commit(_batch);
         }
     }
 }

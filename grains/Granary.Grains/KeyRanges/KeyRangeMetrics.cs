@@ -17,6 +17,9 @@ public sealed class KeyRangeMetrics
         Queued = meter.CreateUpDownCounter<int>("granary.writes.queued", description: "Writes waiting for their batch.");
         Dropped = meter.CreateCounter<int>("granary.writes.dropped", description: "Canceled writes removed from the queue before evaluation.");
         Cancelled = meter.CreateCounter<int>("granary.writes.cancelled", description: "Writes canceled by their caller while waiting.");
+        Rerouted = meter.CreateCounter<int>("granary.writes.rerouted", description: "Writes that their range passed on, mostly because it was split or merged.");
+        Splits = meter.CreateCounter<int>("granary.key_range.splits", description: "Splits of key ranges that this member committed as the leader.");
+        Merges = meter.CreateCounter<int>("granary.key_range.merges", description: "Merges of key ranges that this member committed as the leader.");
         Conflicts = meter.CreateCounter<int>("granary.batches.refused", description: "Batches that conflicted in the commit log and were re-evaluated.");
         BatchRequests = meter.CreateHistogram<int>("granary.batch.requests", description: "Requests per batch.");
         Evaluation = meter.CreateHistogram<double>("granary.batch.evaluation.duration", "s", "Time to evaluate all requests of a batch.");
@@ -34,6 +37,12 @@ public sealed class KeyRangeMetrics
     internal Counter<int> Dropped { get; }
 
     internal Counter<int> Cancelled { get; }
+
+    internal Counter<int> Rerouted { get; }
+
+    internal Counter<int> Splits { get; }
+
+    internal Counter<int> Merges { get; }
 
     internal Counter<int> Conflicts { get; }
 

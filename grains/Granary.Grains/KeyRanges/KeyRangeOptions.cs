@@ -1,3 +1,4 @@
+using Granary.Grains.Balancing;
 using Granary.Grains.Hosting;
 
 namespace Granary.Grains.KeyRanges;
@@ -25,8 +26,11 @@ public sealed record KeyRangeOptions
     /// <summary>How often a latched range checks whether the latch's deadline has passed.</summary>
     public TimeSpan LatchCheckInterval { get; init; } = TimeSpan.FromMilliseconds(100);
 
-    /// <summary>How long a write to several ranges may hold them.</summary>
+    /// <summary>How long a write to several ranges may hold some of them while it waits for the next one.</summary>
     public TimeSpan LatchLifetime { get; init; } = TimeSpan.FromSeconds(5);
+
+    /// <summary>How long a write waits for the usage of a quota to be counted, or to fall after a bulk deletion.</summary>
+    public TimeSpan MaxUsageWait { get; init; } = TimeSpan.FromSeconds(10);
 
     /// <summary>The maximum number of queued long scans. Further ones fail with "too many requests".</summary>
     public int MaxWaitingScans { get; init; } = 1000;
@@ -36,6 +40,9 @@ public sealed record KeyRangeOptions
 
     /// <summary>Events that one step of a compaction removes.</summary>
     public int CompactionBatchLimit { get; init; } = 1000;
+
+    /// <summary>When ranges are split and merged automatically.</summary>
+    public BalancingOptions Balancing { get; init; } = new();
 
     /// <summary>The auto-compaction settings.</summary>
     public AutoCompactionOptions AutoCompaction { get; init; } = new();

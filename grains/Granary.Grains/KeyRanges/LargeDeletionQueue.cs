@@ -27,8 +27,8 @@ internal sealed class LargeDeletionQueue(Replica replica, int listedDeletions, A
     // Completes when the replica can accept another large deletion.
     private Task _space = Task.CompletedTask;
 
-    // Once set, new deletions are rejected.
-    private bool _isStopping;
+    // Once set, new deletions fail with it.
+    private Exception? _stopped;
 
     /// <summary>Whether a deletion is ready to be committed.</summary>
     public bool HasEvaluated => _evaluated.Count > 0;
@@ -42,40 +42,18 @@ internal sealed class LargeDeletionQueue(Replica replica, int listedDeletions, A
     /// <summary>Queues a deletion for evaluation, or fails it if the queue is full or stopping.</summary>
     public void Add(PendingWrite write)
     {
-        if (_isStopping)
+        if (_stopped is not null)
         {
-            write.Fail(new EtcdException(EtcdError.Stopped));
+            write.Fail(_stopped);
         }
         else if (_unevaluated.Count < MaxUnevaluated)
         {
             _unevaluated.Enqueue(write);
+            Evaluate();
         }
         else
         {
             write.Fail(new EtcdException(EtcdError.TooManyRequests));
-        }
-    }
-
-    /// <summary>Starts evaluating queued deletions, up to the concurrency limit.</summary>
-    public void Evaluate()
-    {
-        if (_unevaluated.Count == 0 || !_space.IsCompleted)
-        {
-            return;
-        }
-
-        var space = replica.WaitForSpace();
-        if (!space.IsCompleted)
-        {
-            _space = EvaluateAfter(space);
-            return;
-        }
-
-        while (_evaluating.Count < MaxEvaluating && _unevaluated.TryDequeue(out var write))
-        {
-            var large = new LargeDeletion(write, replica.View(), listedDeletions);
-            _evaluating.Add(large);
-            Evaluations = Task.WhenAll(Evaluations, Evaluate(large));
         }
     }
 
@@ -105,12 +83,35 @@ internal sealed class LargeDeletionQueue(Replica replica, int listedDeletions, A
     }
 
     /// <summary>Fails the queued deletions. Evaluations in progress run to completion.</summary>
-    public void Stop()
+    public void Stop(Exception reason)
     {
-        _isStopping = true;
+        _stopped = reason;
         while (_unevaluated.TryDequeue(out var write))
         {
-            write.Fail(new EtcdException(EtcdError.Stopped));
+            write.Fail(reason);
+        }
+    }
+
+    /// <summary>Starts evaluating queued deletions, up to the concurrency limit.</summary>
+    private void Evaluate()
+    {
+        if (_unevaluated.Count == 0 || !_space.IsCompleted)
+        {
+            return;
+        }
+
+        var space = replica.WaitForSpace();
+        if (!space.IsCompleted)
+        {
+            _space = EvaluateAfter(space);
+            return;
+        }
+
+        while (_evaluating.Count < MaxEvaluating && _unevaluated.TryDequeue(out var write))
+        {
+            var large = new LargeDeletion(write, replica.View(), listedDeletions);
+            _evaluating.Add(large);
+            Evaluations = Task.WhenAll(Evaluations, Evaluate(large));
         }
     }
 

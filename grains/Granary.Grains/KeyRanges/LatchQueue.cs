@@ -45,7 +45,7 @@ internal sealed class LatchQueue(LatchTable latches, TimeSpan checkInterval)
         holder.Granted.TrySetResult();
         while (true)
         {
-            await Task.WhenAny(holder.Released.Task, Task.Delay(checkInterval));
+            await holder.Released.Task.WaitAsync(checkInterval).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing | ConfigureAwaitOptions.ContinueOnCapturedContext);
             if (holder.Released.Task.IsCompleted)
             {
                 return;

@@ -1,5 +1,6 @@
 using System.Diagnostics.Metrics;
 using Google.Protobuf;
+using Granary.Grains.Balancing;
 using Granary.Mvcc.Auth;
 using Granary.Protos;
 using Granary.Replication.Commits;
@@ -12,12 +13,14 @@ namespace Granary.Grains.KeyRanges;
 /// completed from there. A grain call per write would cost as much as evaluating it. An idle grain is woken.
 /// </summary>
 internal sealed class LocalRangeWriter(
-    IKeyRangeGrain grain, WriteQueue queue, Replica replica, ICommitLog log, ForwardedCalls forwarded, KeyRangeMetrics metrics) : IRangeWriter
+    IKeyRangeGrain grain, IKeyspaceGrain keyspace, WriteQueue queue, Replica replica, ICommitLog log, ForwardedCalls forwarded, KeyRangeMetrics metrics) : IRangeWriter
 {
     private readonly GrainId _grainId = grain.GetGrainId();
     private volatile Action? _wakeActivation;
 
     public WriteQueue Queue => queue;
+
+    public RangeActivity Activity { get; } = new();
 
     /// <summary>Registers a faster way than a grain call to wake the activation, until <see cref="Detach"/>.</summary>
     public void Attach(Action wake) => _wakeActivation = wake;
@@ -57,14 +60,14 @@ internal sealed class LocalRangeWriter(
         ReplacedVersions.Preload(replica, request);
         forwarded.RejectDuplicate();
         using var write = new PendingWrite(request, caller, sizeBytes, _grainId, metrics, cancellationToken, reservation);
-        if (queue.Enqueue(write))
-        {
-            _ = Wake();
-        }
-
         metrics.ActiveCalls.Add(1);
         try
         {
+            if (queue.Enqueue(write))
+            {
+                _ = Wake();
+            }
+
             var response = await write.Completion;
             completed?.Add(1);
             return (T)response;
@@ -73,10 +76,31 @@ internal sealed class LocalRangeWriter(
         {
             return null;
         }
+        catch (Exception exception) when (PendingWrite.MustRetry(exception))
+        {
+            return (T?)await PassOn(request, caller, reservation, cancellationToken);
+        }
         finally
         {
             metrics.ActiveCalls.Add(-1);
         }
+    }
+
+    // The keyspace grain latches whichever ranges own the keys by then, so further splits and merges cannot starve the write.
+    private async Task<IMessage?> PassOn(IMessage request, Caller caller, ResponseReservation? reservation, CancellationToken cancellationToken)
+    {
+        metrics.Rerouted.Add(1);
+
+        // The call has passed the check for duplicates, and would now fail it.
+        ForwardedCalls.Mark(isForwarded: false);
+        return request switch
+        {
+            PutRequest put => await keyspace.Put(put, caller, cancellationToken),
+            DeleteRangeRequest delete => await keyspace.DeleteRange(delete, caller, reservation, cancellationToken),
+            TxnRequest txn => await keyspace.Txn(txn, caller, reservation, cancellationToken),
+            LeaseGrantRequest grant => await keyspace.Grant(grant, caller, cancellationToken),
+            _ => await keyspace.Revoke((LeaseRevokeRequest)request, caller, cancellationToken),
+        };
     }
 
     private async Task Wake()

@@ -3,6 +3,7 @@ using Google.Protobuf;
 using Granary.Grains.Tracing;
 using Granary.Mvcc.Auth;
 using Granary.Mvcc.Evaluation;
+using Granary.Mvcc.Limits;
 using Granary.Protos;
 
 namespace Granary.Grains.KeyRanges;
@@ -52,9 +53,6 @@ internal sealed class PendingWrite : IDisposable
 
     public int SizeBytes { get; }
 
-    /// <summary>Whether it was found to be too large for a batch.</summary>
-    public bool IsLarge { get; private set; }
-
     /// <summary>The number of optimistic attempts to evaluate it concurrently with the batches.</summary>
     public int Attempts { get; set; }
 
@@ -64,6 +62,9 @@ internal sealed class PendingWrite : IDisposable
     public ActivityContext Trace => Span?.Context ?? default;
 
     public Task<IMessage> Completion => _completion.Task;
+
+    /// <summary>Whether a write that failed with an exception changed nothing, and the server must retry it.</summary>
+    public static bool MustRetry(Exception exception) => exception is RangeMovedException or UsagePendingException;
 
     /// <summary>Takes the write into a batch. Returns false if its caller has canceled, in which case it must not be written.</summary>
     public bool TryTake()
@@ -92,8 +93,13 @@ internal sealed class PendingWrite : IDisposable
         }
         catch (LargeDeletionException)
         {
-            IsLarge = true;
             return false;
+        }
+        catch (UsagePendingException exception)
+        {
+            // Other large responses must not wait for this write's retries.
+            _reservation?.EndReading();
+            _error = exception;
         }
         catch (Exception exception)
         {
@@ -103,10 +109,19 @@ internal sealed class PendingWrite : IDisposable
         return true;
     }
 
+    /// <summary>Keeps an error in place of the result of an evaluation.</summary>
+    public void Skip(Exception error) => (_response, _error) = (null, error);
+
     /// <summary>Completes the caller's task with the result of the evaluation.</summary>
     public void Respond()
     {
-        Span?.End(_response is not null ? WriteSpan.Outcome.Committed : _error is OperationCanceledException ? WriteSpan.Outcome.Dropped : WriteSpan.Outcome.Rejected);
+        Span?.End(_error switch
+        {
+            null => WriteSpan.Outcome.Committed,
+            OperationCanceledException => WriteSpan.Outcome.Dropped,
+            _ when MustRetry(_error) => WriteSpan.Outcome.Retried,
+            _ => WriteSpan.Outcome.Rejected,
+        });
         if (_response is not null)
         {
             _completion.TrySetResult(_response);
@@ -123,6 +138,11 @@ internal sealed class PendingWrite : IDisposable
 
     public void Fail(Exception exception)
     {
+        if (MustRetry(exception))
+        {
+            Span?.End(WriteSpan.Outcome.Retried);
+        }
+
         EndSpanIfQueued();
         Span?.Fail(exception);
         _completion.TrySetException(exception);

@@ -1,4 +1,5 @@
 using System.Collections.Concurrent;
+using Granary.Grains.Balancing;
 using Granary.Replication.Commits;
 using Granary.Storage.Replicas;
 using Orleans;
@@ -15,8 +16,21 @@ public sealed class RangeWriters(IGrainFactory grains, Replica replica, ICommitL
 
     internal LocalRangeWriter Own(string key) => _writers.GetOrAdd(key, New);
 
+    /// <summary>The activity of a range; null if it has had no writes.</summary>
+    internal RangeActivity? ActivityOf(string key) => _writers.GetValueOrDefault(key)?.Activity;
+
+    /// <summary>Frees the writer of a range that was split or merged. A caller that still has it is rerouted.</summary>
+    internal void Retire(string key)
+    {
+        if (_writers.TryRemove(key, out var writer))
+        {
+            writer.Queue.Retire();
+        }
+    }
+
     private LocalRangeWriter New(string key) => new(
         grains.GetGrain<IKeyRangeGrain>(key),
+        grains.GetGrain<IKeyspaceGrain>(KeyRangeGrainKey.OfKeyspace(KeyRangeGrainKey.Term(key))),
         new WriteQueue(options.MaxQueuedRequests, options.MaxQueuedBytes, options.MaxBatchBytes, metrics),
         replica,
         log,

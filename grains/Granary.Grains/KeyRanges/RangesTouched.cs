@@ -1,72 +1,61 @@
 using Google.Protobuf;
-using Google.Protobuf.Collections;
 using Granary.Mvcc.Keys;
 using Granary.Protos;
+using Granary.Storage.Replicas;
 
 namespace Granary.Grains.KeyRanges;
 
-/// <summary>The ranges that a request needs exclusively, in key order: all that it may write or read, in every branch.</summary>
+/// <summary>Finds the ranges that a write needs exclusively: all that it may write or read, in every branch. Positions refer to the range map.</summary>
 public static class RangesTouched
 {
-    public static IReadOnlyList<RangeId> By(DeleteRangeRequest request, RangeMap map)
-    {
-        var (first, last) = map.Find(new KeyRange(request.Key, request.RangeEnd));
-        return Ids(map, Enumerable.Range(first, last - first + 1));
-    }
-
-    public static IReadOnlyList<RangeId> By(TxnRequest request, RangeMap map)
+    /// <summary>The positions of the first and the last range of a KV request; those of the first range if it names no key.</summary>
+    public static (int First, int Last) Bounds(IMessage request, RangeMap map)
     {
         if (map.Count == 1)
         {
-            return [map.IdAt(0)];
+            return (0, 0);
         }
 
-        var positions = new SortedSet<int>();
-        Add(request, map, positions);
-        return positions.Count == 0 ? [map.IdAt(0)] : Ids(map, positions);
+        int[] bounds = [int.MaxValue, 0];
+        RequestKeys.Visit(request, (map, bounds), static (state, keys, _) =>
+        {
+            var (first, last) = state.map.Find(keys);
+            (state.bounds[0], state.bounds[1]) = (Math.Min(state.bounds[0], first), Math.Max(state.bounds[1], last));
+        });
+        return (Math.Min(bounds[0], bounds[1]), bounds[1]);
     }
 
-    private static void Add(TxnRequest request, RangeMap map, SortedSet<int> positions)
-    {
-        foreach (var compare in request.Compare)
+    /// <summary>Adds the positions of the ranges of a KV request.</summary>
+    public static void Add(IMessage request, RangeMap map, HashSet<int> positions) =>
+        RequestKeys.Visit(request, (map, positions), static (state, keys, _) =>
         {
-            Add(new KeyRange(compare.Key, compare.RangeEnd), map, positions);
-        }
-
-        Add(request.Success, map, positions);
-        Add(request.Failure, map, positions);
-    }
-
-    private static void Add(RepeatedField<RequestOp> branch, RangeMap map, SortedSet<int> positions)
-    {
-        foreach (var op in branch)
-        {
-            switch (op.RequestCase)
+            var (first, last) = state.map.Find(keys);
+            for (var position = first; position <= last; position++)
             {
-                case RequestOp.RequestOneofCase.RequestRange:
-                    Add(new KeyRange(op.RequestRange.Key, op.RequestRange.RangeEnd), map, positions);
-                    break;
-                case RequestOp.RequestOneofCase.RequestPut:
-                    Add(new KeyRange(op.RequestPut.Key, ByteString.Empty), map, positions);
-                    break;
-                case RequestOp.RequestOneofCase.RequestDeleteRange:
-                    Add(new KeyRange(op.RequestDeleteRange.Key, op.RequestDeleteRange.RangeEnd), map, positions);
-                    break;
-                case RequestOp.RequestOneofCase.RequestTxn:
-                    Add(op.RequestTxn, map, positions);
-                    break;
+                state.positions.Add(position);
             }
-        }
-    }
+        });
 
-    private static void Add(KeyRange keys, RangeMap map, SortedSet<int> positions)
+    /// <summary>Adds the positions of the ranges of any write. Those of a revocation depend on the state.</summary>
+    internal static void Add(IMessage request, ReplicaView view, HashSet<int> positions)
     {
-        var (first, last) = map.Find(keys);
-        for (var position = first; position <= last; position++)
+        if (request is LeaseRevokeRequest revoke)
         {
-            positions.Add(position);
+            positions.UnionWith(OfLease(revoke.ID, view));
+        }
+        else
+        {
+            Add(request, view.State.Ranges!, positions);
         }
     }
 
-    private static RangeId[] Ids(RangeMap map, IEnumerable<int> positions) => [.. positions.Select(map.IdAt)];
+    /// <summary>The positions of the ranges in which a lease has keys, in order. It takes one seek for each.</summary>
+    internal static IEnumerable<int> OfLease(long lease, ReplicaView view)
+    {
+        var map = view.State.Ranges!;
+        for (var next = 0; next < map.Count && view.NextAttached(lease, map.StartAt(next)) is { } key; next++)
+        {
+            yield return next = map.Find(key);
+        }
+    }
 }

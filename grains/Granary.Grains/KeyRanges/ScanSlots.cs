@@ -6,7 +6,7 @@ namespace Granary.Grains.KeyRanges;
 /// Limits the concurrent long scans of a silo, because each occupies a CPU and builds its whole response in memory. Scans that find no slot
 /// are queued, and rejected once the queue is full.
 /// </summary>
-internal sealed class ScanSlots(int running, int maxWaiting) : IDisposable
+public sealed class ScanSlots(int running, int maxWaiting) : IDisposable
 {
     private readonly SemaphoreSlim _slots = new(running);
     private int _waiting;

@@ -12,15 +12,22 @@ internal sealed class WriteQueue(int maxRequests, long maxBytes, int maxBatchByt
     private readonly Queue<PendingWrite> _waiting = new();
     private long _bytes;
     private bool _isIdle = true;
+    private bool _isRetired;
 
     /// <summary>Adds a write.</summary>
     /// <returns>Whether the grain is idle, so that the caller must wake it.</returns>
     /// <exception cref="EtcdException">The queue is full.</exception>
+    /// <exception cref="RangeMovedException">The queue is retired.</exception>
     public bool Enqueue(PendingWrite write)
     {
         bool wasIdle;
         lock (_gate)
         {
+            if (_isRetired)
+            {
+                throw new RangeMovedException();
+            }
+
             if (_waiting.Count >= maxRequests || _bytes >= maxBytes)
             {
                 throw new EtcdException(EtcdError.TooManyRequests);
@@ -70,6 +77,17 @@ internal sealed class WriteQueue(int maxRequests, long maxBytes, int maxBatchByt
 
         metrics.Queued.Add(-taken);
         metrics.Dropped.Add(dropped);
+    }
+
+    /// <summary>Makes all queued and later writes take another route.</summary>
+    public void Retire()
+    {
+        lock (_gate)
+        {
+            _isRetired = true;
+        }
+
+        FailAll(new RangeMovedException());
     }
 
     /// <summary>Fails all queued writes. The next write must wake the grain.</summary>

@@ -43,7 +43,7 @@ internal sealed partial class CorruptionCheck(
         foreach (var member in differing)
         {
             Log.Differs(logger, member, revision);
-            await log.SetAlarm(new AlarmRecord(member, AlarmType.Corrupt, IsUp: true), Caller.Server);
+            await log.Administer(new AlarmRecord(member, AlarmType.Corrupt, IsUp: true), Caller.Server);
         }
     }
 

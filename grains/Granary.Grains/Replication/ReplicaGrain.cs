@@ -1,4 +1,6 @@
+using Google.Protobuf;
 using Granary.Grains.Placement;
+using Granary.Grains.Usage;
 using Granary.Replication.Commits;
 using Granary.Replication.Roles;
 using Granary.Storage.Replicas;
@@ -9,11 +11,13 @@ namespace Granary.Grains.Replication;
 
 /// <summary>Serves queries about this silo's replica.</summary>
 [Reentrant, SiloPlacement, GrainDirectory(HomeDirectory.OfSilos)]
-internal sealed class ReplicaGrain(Replica replica, ILeadership leadership, ICommitLog log) : Grain, IReplicaGrain
+internal sealed class ReplicaGrain(Replica replica, ILeadership leadership, ICommitLog log, MemberLoads loads) : Grain, IReplicaGrain
 {
     public ValueTask<long> AppliedIndex(CancellationToken cancellationToken) => new(replica.State.AppliedIndex);
 
     public ValueTask<ulong> Successor(CancellationToken cancellationToken) => new(leadership.IsLearner || log.Shortage is not null ? 0 : leadership.MemberId);
+
+    public ValueTask<MemberLoad> Load(ByteString? watchedPrefix, CancellationToken cancellationToken) => loads.OfThisMember(watchedPrefix);
 
     public async ValueTask<ReplicaHash?> HashAt(long revision, CancellationToken cancellationToken)
     {

@@ -25,6 +25,9 @@ internal sealed class WriteSpan : IDisposable
         /// <summary>It was canceled before it reached the log.</summary>
         Dropped,
 
+        /// <summary>It changed nothing, and the server retries it in another span.</summary>
+        Retried,
+
         /// <summary>The log failed. A later leader may still commit it.</summary>
         Unknown,
     }

@@ -50,6 +50,9 @@ internal sealed class WatchHub
 
     public PinningWatchers Pins { get; } = new();
 
+    /// <summary>The keys of each watcher.</summary>
+    public IEnumerable<KeyRange> Watched => _streams.Values.SelectMany(static stream => stream.Watchers.Values).Select(static watcher => watcher.Keys);
+
     /// <summary>Creates a watcher. It starts after <paramref name="storeRevision"/> unless the request specifies a revision.</summary>
     public void Create(long number, WatchSendBuffer sendBuffer, WatchCreateRequest request, long storeRevision)
     {

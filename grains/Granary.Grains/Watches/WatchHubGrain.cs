@@ -1,4 +1,6 @@
+using Google.Protobuf;
 using Granary.Grains.Placement;
+using Granary.Grains.Usage;
 using Granary.Mvcc.Auth;
 using Granary.Mvcc.Errors;
 using Granary.Protos;
@@ -127,6 +129,8 @@ internal sealed partial class WatchHubGrain(
         _hub.Close(stream);
         return default;
     }
+
+    public ValueTask<WatcherSample[]> Sample(ByteString prefix) => new(MemberLoads.Sample(_hub.Watched.Where(keys => keys.Start.Span.StartsWith(prefix.Span))));
 
     public Task OnNextAsync(IList<SequentialItem<Commit>> items)
     {

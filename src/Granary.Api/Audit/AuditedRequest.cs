@@ -2,8 +2,10 @@ using System.Text;
 using System.Text.Json;
 using System.Text.Unicode;
 using Google.Protobuf;
-using Google.Protobuf.Collections;
+using Granary.Mvcc.Keys;
+using Granary.Mvcc.Limits;
 using Granary.Protos;
+using Granary.Protos.Admin;
 using Granary.Protos.Concurrency;
 
 namespace Granary.Api.Audit;
@@ -29,6 +31,7 @@ internal static class AuditedRequest
         AuthEnableRequest or AuthDisableRequest or AuthenticateRequest => true,
         AuthUserAddRequest or AuthUserDeleteRequest or AuthUserChangePasswordRequest or AuthUserGrantRoleRequest or AuthUserRevokeRoleRequest => true,
         AuthRoleAddRequest or AuthRoleDeleteRequest or AuthRoleGrantPermissionRequest or AuthRoleRevokePermissionRequest => true,
+        RangeSplitRequest or RangeMergeRequest or LimitSetRequest or LimitRemoveRequest => true,
         _ => false,
     };
 
@@ -37,10 +40,9 @@ internal static class AuditedRequest
         switch (request)
         {
             case TxnRequest txn:
-                var (reads, writes) = (new List<(ByteString, ByteString)>(), new List<(ByteString, ByteString)>());
-                Gather(txn, reads, writes);
-                WriteRanges(json, "reads", reads);
-                WriteRanges(json, "writes", writes);
+                var ranges = RequestKeys.Of(txn).ToLookup(static range => range.IsWrite, static range => (range.Keys.Start, range.Keys.End));
+                WriteRanges(json, "reads", [.. ranges[false]]);
+                WriteRanges(json, "writes", [.. ranges[true]]);
                 break;
             case RangeRequest range:
                 WriteRanges(json, "reads", [(range.Key, range.RangeEnd)]);
@@ -130,7 +132,27 @@ internal static class AuditedRequest
                 json.WriteString("role", Short(revoke.Role));
                 WriteRanges(json, "ranges", [(revoke.Key, revoke.RangeEnd)]);
                 break;
+            case RangeSplitRequest split:
+                json.WriteString("key", Text(split.Key));
+                break;
+            case RangeMergeRequest merge:
+                json.WriteString("key", Text(merge.Key));
+                break;
+            case LimitSetRequest { Limit: { } limit }:
+                WriteLimit(json, limit);
+                break;
+            case LimitRemoveRequest remove:
+                WriteLimit(json, LimitRules.SubjectOf(remove));
+                break;
         }
+    }
+
+    private static void WriteLimit(Utf8JsonWriter json, Limit limit)
+    {
+        json.WriteString(limit.HasUser ? "of" : "prefix", limit.HasUser ? Short(limit.User) : Text(limit.Prefix));
+        WriteNumber(json, "max bytes", limit.MaxBytes);
+        WriteNumber(json, "max keys", limit.MaxKeys);
+        WriteNumber(json, "max requests per second", limit.MaxRequestsPerSecond);
     }
 
     private static bool Writes(TxnRequest txn)
@@ -145,35 +167,6 @@ internal static class AuditedRequest
         }
 
         return false;
-    }
-
-    private static void Gather(TxnRequest txn, List<(ByteString Key, ByteString End)> reads, List<(ByteString Key, ByteString End)> writes)
-    {
-        reads.AddRange(txn.Compare.Select(static compare => (compare.Key, compare.RangeEnd)));
-        Gather(txn.Success, reads, writes);
-        Gather(txn.Failure, reads, writes);
-    }
-
-    private static void Gather(RepeatedField<RequestOp> branch, List<(ByteString Key, ByteString End)> reads, List<(ByteString Key, ByteString End)> writes)
-    {
-        foreach (var op in branch)
-        {
-            switch (op.RequestCase)
-            {
-                case RequestOp.RequestOneofCase.RequestRange:
-                    reads.Add((op.RequestRange.Key, op.RequestRange.RangeEnd));
-                    break;
-                case RequestOp.RequestOneofCase.RequestPut:
-                    writes.Add((op.RequestPut.Key, ByteString.Empty));
-                    break;
-                case RequestOp.RequestOneofCase.RequestDeleteRange:
-                    writes.Add((op.RequestDeleteRange.Key, op.RequestDeleteRange.RangeEnd));
-                    break;
-                case RequestOp.RequestOneofCase.RequestTxn:
-                    Gather(op.RequestTxn, reads, writes);
-                    break;
-            }
-        }
     }
 
     private static void WriteNumber(Utf8JsonWriter json, string name, long value)

@@ -6,7 +6,7 @@ namespace Granary.Api.Pipeline;
 /// <summary>The gRPC services of this server.</summary>
 internal static class EtcdServices
 {
-    /// <summary>etcd's services, followed by gRPC's standard ones for health and reflection, which the gRPC libraries implement.</summary>
+    /// <summary>etcd's services and Granary's own, followed by gRPC's standard ones for health and reflection, which the gRPC libraries implement.</summary>
     public static readonly IReadOnlyList<ServiceDescriptor> All =
     [
         KV.Descriptor,
@@ -17,6 +17,7 @@ internal static class EtcdServices
         Maintenance.Descriptor,
         Cluster.Descriptor,
         Auth.Descriptor,
+        Protos.Admin.KeyspaceAdmin.Descriptor,
         Grpc.Health.V1.Health.Descriptor,
         Grpc.Reflection.V1Alpha.ServerReflection.Descriptor,
         Grpc.Reflection.V1.ServerReflection.Descriptor,

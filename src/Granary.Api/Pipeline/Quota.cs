@@ -1,6 +1,7 @@
 using Google.Protobuf;
 using Google.Protobuf.Collections;
 using Granary.Api.Routing;
+using Granary.Api.Usage;
 using Granary.Mvcc.Auth;
 using Granary.Protos;
 using Granary.Protos.Concurrency;
@@ -62,9 +63,9 @@ internal sealed partial class Quota(
     {
         if (!replica.State.HasAlarm(AlarmType.Nospace) && Interlocked.Exchange(ref _isRaising, true) is false)
         {
-            Log.Exceeded(logger, Interlocked.Read(ref _sizeBytes), options.QuotaBackendBytes);
             try
             {
+                Log.Exceeded(logger, Interlocked.Read(ref _sizeBytes), options.QuotaBackendBytes, LargestPrefixes.Describe(replica.Sizes));
                 await alarms.Raise(member.Id, AlarmType.Nospace, Caller.Server);
             }
             finally
@@ -113,7 +114,8 @@ internal sealed partial class Quota(
     private static partial class Log
     {
         [LoggerMessage(1, LogLevel.Error,
-            "The store has {SizeBytes} bytes and its quota is {QuotaBytes}: rejecting writes that need space. Compact, defragment, then disarm the alarm.")]
-        public static partial void Exceeded(ILogger logger, long sizeBytes, long quotaBytes);
+            "The store has {SizeBytes} bytes and its quota is {QuotaBytes}: rejecting writes that need space. Compact, defragment, then disarm the alarm. " +
+            "The largest prefixes are {Prefixes}; `granary top` shows more.")]
+        public static partial void Exceeded(ILogger logger, long sizeBytes, long quotaBytes, string prefixes);
     }
 }

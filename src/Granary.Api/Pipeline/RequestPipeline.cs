@@ -4,6 +4,7 @@ using Granary.Api.Audit;
 using Granary.Api.Calls;
 using Granary.Api.Identity;
 using Granary.Api.Metrics;
+using Granary.Api.Usage;
 using Granary.Grains.KeyRanges;
 using Granary.Mvcc.Errors;
 using Granary.Protos;
@@ -13,12 +14,21 @@ using Grpc.Core;
 namespace Granary.Api.Pipeline;
 
 /// <summary>
-/// The chain that every call passes on its way to a service, whichever adapter received it: metrics, tracing, audit, the learner check, the leader check,
-/// the quota and error mapping. A rule that applies to all calls belongs in <see cref="Run"/> and nowhere else.
+/// The chain that every call passes on its way to a service, whichever adapter received it: metrics, tracing, sampling, audit, the learner check, the leader
+/// check, the user's rate, the quota and error mapping. A rule that applies to all calls belongs in <see cref="Run"/> and nowhere else.
 /// </summary>
 /// <remarks>No method throws. An adapter only encodes the response or the failure for its transport.</remarks>
 internal sealed class RequestPipeline(
-    RpcMetrics metrics, RpcSpans spans, SlowRequests slow, CallAudit audit, ILeadership leadership, Quota quota, Callers callers, CallErrors errors)
+    RpcMetrics metrics,
+    RpcSpans spans,
+    SlowRequests slow,
+    CallSampling sampling,
+    CallAudit audit,
+    ILeadership leadership,
+    UserRates rates,
+    Quota quota,
+    Callers callers,
+    CallErrors errors)
 {
     public ValueTask<CallResult<IMessage>> Unary(RpcMethod method, IMessage request, CallContext call) =>
         Run(call, request, method.Rules, audit.Begin(call, request), method.Unary!);
@@ -66,6 +76,7 @@ internal sealed class RequestPipeline(
         var start = Stopwatch.GetTimestamp();
         var counters = metrics.CountStart(call.Method, call.ClientVersion);
         var span = counters is null ? null : spans.Start(call, request);
+        sampling.Count(call, request, start);
         T? response = default;
         EtcdException? failure = null;
         if (leadership.IsLearner && !IsForLearner(rules, request))
@@ -75,6 +86,10 @@ internal sealed class RequestPipeline(
         else if (!leadership.IsLeaderAlive && call.RequiresLeader)
         {
             failure = new EtcdException(EtcdError.NoLeader);
+        }
+        else if (!rules.HasFlag(MethodRules.NotRateLimited) && !rates.TryAdmit(call))
+        {
+            failure = await rates.Reject(call);
         }
         else
         {

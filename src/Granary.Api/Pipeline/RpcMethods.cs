@@ -3,6 +3,7 @@ using Google.Protobuf;
 using Granary.Api.Calls;
 using Granary.Api.Services;
 using Granary.Protos;
+using Granary.Protos.Admin;
 using Granary.Protos.Concurrency;
 using ServiceDescriptor = Google.Protobuf.Reflection.ServiceDescriptor;
 
@@ -14,7 +15,15 @@ internal sealed class RpcMethods
     private readonly FrozenDictionary<string, RpcMethod> _byPath;
 
     public RpcMethods(
-        KvService kv, WatchService watch, LeaseService lease, LockService locks, ElectionService election, MaintenanceService maintenance, ClusterService cluster, AuthService auth)
+        KvService kv,
+        WatchService watch,
+        LeaseService lease,
+        LockService locks,
+        ElectionService election,
+        MaintenanceService maintenance,
+        ClusterService cluster,
+        AuthService auth,
+        KeyspaceAdminService admin)
     {
         All =
         [
@@ -29,7 +38,7 @@ internal sealed class RpcMethods
 
             Unary<LeaseGrantRequest, LeaseGrantResponse>(Lease.Descriptor, "LeaseGrant", lease.LeaseGrant),
             Unary<LeaseRevokeRequest, LeaseRevokeResponse>(Lease.Descriptor, "LeaseRevoke", lease.LeaseRevoke),
-            Duplex<LeaseKeepAliveRequest, LeaseKeepAliveResponse>(Lease.Descriptor, "LeaseKeepAlive", lease.LeaseKeepAlive),
+            Duplex<LeaseKeepAliveRequest, LeaseKeepAliveResponse>(Lease.Descriptor, "LeaseKeepAlive", lease.LeaseKeepAlive, MethodRules.NotRateLimited),
             Unary<LeaseTimeToLiveRequest, LeaseTimeToLiveResponse>(Lease.Descriptor, "LeaseTimeToLive", lease.LeaseTimeToLive),
             Unary<LeaseLeasesRequest, LeaseLeasesResponse>(Lease.Descriptor, "LeaseLeases", lease.LeaseLeases),
 
@@ -74,6 +83,14 @@ internal sealed class RpcMethods
             Unary<AuthRoleDeleteRequest, AuthRoleDeleteResponse>(Auth.Descriptor, "RoleDelete", auth.RoleDelete),
             Unary<AuthRoleGrantPermissionRequest, AuthRoleGrantPermissionResponse>(Auth.Descriptor, "RoleGrantPermission", auth.RoleGrantPermission),
             Unary<AuthRoleRevokePermissionRequest, AuthRoleRevokePermissionResponse>(Auth.Descriptor, "RoleRevokePermission", auth.RoleRevokePermission),
+
+            Unary<RangeListRequest, RangeListResponse>(KeyspaceAdmin.Descriptor, "RangeList", admin.RangeList),
+            Unary<RangeSplitRequest, RangeSplitResponse>(KeyspaceAdmin.Descriptor, "RangeSplit", admin.RangeSplit),
+            Unary<RangeMergeRequest, RangeMergeResponse>(KeyspaceAdmin.Descriptor, "RangeMerge", admin.RangeMerge),
+            Unary<UsageRequest, UsageResponse>(KeyspaceAdmin.Descriptor, "Usage", admin.Usage),
+            Unary<LimitSetRequest, LimitSetResponse>(KeyspaceAdmin.Descriptor, "LimitSet", admin.LimitSet, MethodRules.NotRateLimited),
+            Unary<LimitListRequest, LimitListResponse>(KeyspaceAdmin.Descriptor, "LimitList", admin.LimitList),
+            Unary<LimitRemoveRequest, LimitRemoveResponse>(KeyspaceAdmin.Descriptor, "LimitRemove", admin.LimitRemove, MethodRules.NotRateLimited),
         ];
         _byPath = All.ToFrozenDictionary(static method => method.Path);
     }
@@ -94,9 +111,9 @@ internal sealed class RpcMethods
         new(service.FindMethodByName(name), rules) { ServerStream = (request, responses, call) => serve((TRequest)request, responses, call) };
 
     private static RpcMethod Duplex<TRequest, TResponse>(
-        ServiceDescriptor service, string name, Func<IRequestStream<TRequest>, IResponseStream<TResponse>, CallContext, Task> serve)
+        ServiceDescriptor service, string name, Func<IRequestStream<TRequest>, IResponseStream<TResponse>, CallContext, Task> serve, MethodRules rules = MethodRules.None)
         where TResponse : class, IMessage =>
-        new(service.FindMethodByName(name), MethodRules.None) { Duplex = (requests, responses, call) => serve(new Typed<TRequest>(requests), responses, call) };
+        new(service.FindMethodByName(name), rules) { Duplex = (requests, responses, call) => serve(new Typed<TRequest>(requests), responses, call) };
 
     private sealed class Typed<T>(IRequestStream<IMessage> requests) : IRequestStream<T>
     {

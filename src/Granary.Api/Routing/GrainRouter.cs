@@ -1,4 +1,3 @@
-using System.Collections.Concurrent;
 using System.Diagnostics;
 using Google.Protobuf;
 using Granary.Grains.KeyRanges;
@@ -15,18 +14,14 @@ using Orleans.Runtime;
 namespace Granary.Api.Routing;
 
 /// <summary>
-/// Routes a request to its grain by the range map and the lease slots. Reader grains are local to this silo; the others belong to the leader's term. It also
-/// counts requests by key range.
+/// Routes a request to its grain by the range map and the lease slots. Reader grains are local to this silo; the others belong to the leader's term. The
+/// map may be out of date: a range that has been split or merged passes its writes on.
 /// </summary>
 internal sealed class GrainRouter(IGrainFactory grains, RangeWriters writers, KeyReads keys, Replica replica, IClusterMembershipService membership, ILocalSiloDetails silo)
 {
     private const string RangeTag = "granary.range";
 
-    // Kept outside the routes, which are replaced with each term.
-    private readonly ConcurrentDictionary<RangeId, RangeLoad> _loads = new();
     private volatile Route? _route;
-
-    public RangeMap Map => replica.State.Ranges!;
 
     /// <summary>Reads on this silo.</summary>
     /// <param name="key">The first key that is read.</param>
@@ -67,39 +62,21 @@ internal sealed class GrainRouter(IGrainFactory grains, RangeWriters writers, Ke
     {
         var route = Of(leader);
         var position = route.Map.Find(key);
-        route.Loads[position].CountWrite();
-        Tag(route.Map.IdAt(position));
-        return route.Writers(leader)[position];
+        Tag(route.Map, position);
+        return route.Writer(leader, position);
     }
 
-    /// <summary>The one range that a request needs, or null when it needs the coordinator.</summary>
-    /// <param name="leader">The leader that owns the range.</param>
-    /// <param name="touched">The ranges that the request touches, in key order.</param>
-    public IRangeWriter? SoleWriter(Leader leader, IReadOnlyList<RangeId> touched)
+    /// <summary>The writer of the one range that a request needs, or null if it needs the keyspace grain.</summary>
+    public IRangeWriter? SoleWriter(Leader leader, IMessage request)
     {
         var route = Of(leader);
-        IRangeWriter? last = null;
-        var found = 0;
-        for (var i = 0; i < route.Map.Count && found < touched.Count; i++)
-        {
-            if (route.Map.IdAt(i) == touched[found])
-            {
-                route.Loads[i].CountWrite();
-                last = route.Writers(leader)[i];
-                found++;
-            }
-        }
-
-        if (GrainTrace.IsSampled)
-        {
-            Activity.Current!.SetTag(RangeTag, string.Join(',', touched));
-        }
-
-        return touched.Count == 1 ? last : null;
+        var (first, last) = RangesTouched.Bounds(request, route.Map);
+        Tag(route.Map, first, first == last ? null : request);
+        return first == last ? route.Writer(leader, first) : null;
     }
 
-    /// <summary>The request counts of a range since start-up.</summary>
-    public RangeLoad Load(RangeId id) => _loads.GetOrAdd(id, static _ => new RangeLoad());
+    /// <summary>The ID of the grain that owns a range's writes in the current term.</summary>
+    public string GrainOf(RangeId range) => grains.GetGrain<IKeyRangeGrain>(KeyRangeGrainKey.Of(replica.State.Term, range)).GetGrainId().ToString();
 
     /// <summary>The grain that tracks the expiry of a lease.</summary>
     public ILeaseGrain Lease(Leader leader, long id) => Of(leader).LeaseSlots[LeaseGrainKey.SlotOf(id)];
@@ -109,11 +86,18 @@ internal sealed class GrainRouter(IGrainFactory grains, RangeWriters writers, Ke
 
     public IKeyspaceGrain Keyspace(Leader leader) => Of(leader).Keyspace;
 
-    private static void Tag(RangeId range)
+    /// <summary>Tags the call's span with the first range that the call uses, or with all ranges of a request across several.</summary>
+    private static void Tag(RangeMap map, int position, IMessage? across = null)
     {
         if (GrainTrace.IsSampled && Activity.Current!.GetTagItem(RangeTag) is null)
         {
-            Activity.Current.SetTag(RangeTag, range.ToString());
+            HashSet<int> positions = [position];
+            if (across is not null)
+            {
+                RangesTouched.Add(across, map, positions);
+            }
+
+            Activity.Current.SetTag(RangeTag, string.Join(',', positions.Order().Select(map.IdAt)));
         }
     }
 
@@ -124,14 +108,12 @@ internal sealed class GrainRouter(IGrainFactory grains, RangeWriters writers, Ke
         EtcdException.ThrowIf(known.Members.Count > 1 && known.GetSiloStatus(silo.SiloAddress).IsTerminating() ? EtcdError.Stopped : null);
     }
 
-    /// <summary>Counts a read of the range that a key is in, and returns its grain.</summary>
     private IKeyRangeReaderGrain Reader(ByteString key)
     {
         var route = Of(_route?.Term ?? replica.State.Term);
         var position = route.Map.Find(key);
-        route.Loads[position].CountRead();
-        Tag(route.Map.IdAt(position));
-        return route.Readers[position];
+        Tag(route.Map, position);
+        return route.Reader(position);
     }
 
     private Route Of(Leader leader) => Of(leader.Term);
@@ -140,32 +122,29 @@ internal sealed class GrainRouter(IGrainFactory grains, RangeWriters writers, Ke
     {
         var map = replica.State.Ranges!;
         var route = _route;
-        return route is not null && route.Term == term && ReferenceEquals(route.Map, map)
-            ? route
-            : _route = new Route(grains, writers, term, map, [.. Enumerable.Range(0, map.Count).Select(i => Load(map.IdAt(i)))]);
+        return route is not null && route.Term == term && ReferenceEquals(route.Map, map) ? route : _route = new Route(grains, writers, term, map);
     }
 
-    private sealed class Route(IGrainFactory grains, RangeWriters writers, long term, RangeMap map, RangeLoad[] loads)
+    // A range's references are created on first use, so that idle ranges cost nothing.
+    private sealed class Route(IGrainFactory grains, RangeWriters writers, long term, RangeMap map)
     {
+        private readonly IRangeWriter?[] _own = new IRangeWriter?[map.Count];
+        private readonly IRangeWriter?[] _remote = new IRangeWriter?[map.Count];
+        private readonly IKeyRangeReaderGrain?[] _readers = new IKeyRangeReaderGrain?[map.Count];
+
         public long Term => term;
 
         public RangeMap Map => map;
 
-        public RangeLoad[] Loads => loads;
-
-        private readonly IRangeWriter[] _own = [.. Enumerable.Range(0, map.Count).Select(i => writers.Of(KeyRangeGrainKey.Of(term, map.IdAt(i))))];
-
-        private readonly IRangeWriter[] _grains =
-            [.. Enumerable.Range(0, map.Count).Select(i => grains.GetGrain<IKeyRangeGrain>(KeyRangeGrainKey.Of(term, map.IdAt(i))))];
-
-        public IRangeWriter[] Writers(Leader leader) => leader.IsOwn ? _own : _grains;
-
-        public IKeyRangeReaderGrain[] Readers { get; } =
-            [.. Enumerable.Range(0, map.Count).Select(i => grains.GetGrain<IKeyRangeReaderGrain>(map.IdAt(i).Value))];
-
-        public ILeaseGrain[] LeaseSlots { get; } =
-            [.. Enumerable.Range(0, LeaseGrainKey.Slots).Select(slot => grains.GetGrain<ILeaseGrain>(LeaseGrainKey.Of(term, slot)))];
+        public ILeaseGrain[] LeaseSlots => field ??= [.. Enumerable.Range(0, LeaseGrainKey.Slots).Select(slot => grains.GetGrain<ILeaseGrain>(LeaseGrainKey.Of(term, slot)))];
 
         public IKeyspaceGrain Keyspace { get; } = grains.GetGrain<IKeyspaceGrain>(KeyRangeGrainKey.OfKeyspace(term));
+
+        public IRangeWriter Writer(Leader leader, int position) => leader.IsOwn
+            ? _own[position] ??= writers.Of(KeyRangeGrainKey.Of(term, map.IdAt(position)))
+            : _remote[position] ??= grains.GetGrain<IKeyRangeGrain>(KeyRangeGrainKey.Of(term, map.IdAt(position)));
+
+        // A reader has no state, so it is keyed by position and outlives splits and merges.
+        public IKeyRangeReaderGrain Reader(int position) => _readers[position] ??= grains.GetGrain<IKeyRangeReaderGrain>(position + 1);
     }
 }

@@ -49,7 +49,7 @@ internal sealed class Keyspace(GrainRouter router, LeaderCalls leaders, LocalMem
     /// <inheritdoc cref="Range(RangeRequest, Caller, ResponseReservation?, CancellationToken)"/>
     public Task<DeleteRangeResponse> DeleteRange(DeleteRangeRequest request, Caller caller, ResponseReservation? reservation, CancellationToken cancellationToken) =>
         Write(
-            (leader, reservation) => router.SoleWriter(leader, RangesTouched.By(request, router.Map)) is { } range
+            (leader, reservation) => router.SoleWriter(leader, request) is { } range
                 ? range.DeleteRange(request, caller, reservation, cancellationToken)
                 : router.Keyspace(leader).DeleteRange(request, caller, reservation, cancellationToken),
             static response => response.Header,
@@ -145,7 +145,7 @@ internal sealed class Keyspace(GrainRouter router, LeaderCalls leaders, LocalMem
 
     private Task<TxnResponse> Write(TxnRequest request, Caller caller, ResponseReservation? reservation, CancellationToken cancellationToken) =>
         Write(
-            (leader, reservation) => router.SoleWriter(leader, RangesTouched.By(request, router.Map)) is { } range
+            (leader, reservation) => router.SoleWriter(leader, request) is { } range
                 ? range.Txn(request, caller, reservation, cancellationToken)
                 : router.Keyspace(leader).Txn(request, caller, reservation, cancellationToken),
             static response => response.Header,

@@ -42,7 +42,7 @@ internal sealed class SoleMember(Replica replica, ICommitLog log, LocalMember me
     }
 
     public Task SetPeerUrls(ulong id, IReadOnlyList<string> peerUrls, Caller caller) =>
-        id == member.Id ? log.SetPeerUrls(new PeerUrlsRecord([.. peerUrls]), caller) : throw new EtcdException(EtcdError.MemberNotFound);
+        id == member.Id ? log.Administer(new PeerUrlsRecord([.. peerUrls]), caller) : throw new EtcdException(EtcdError.MemberNotFound);
 
     public Task Promote(ulong id, CancellationToken cancellationToken) => throw ErrorFor(id, EtcdError.MemberNotLearner);
 

@@ -16,7 +16,6 @@ internal static class ConsoleRegistration
 
         services.AddSingleton<ConsoleCalls>();
         services.AddSingleton<History>();
-        services.AddSingleton<RangeRates>();
         services.AddSingleton<HistoryEndpoint>();
         services.AddSingleton<ChildrenEndpoint>();
         services.AddSingleton<LagEndpoint>();

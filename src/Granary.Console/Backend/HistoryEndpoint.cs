@@ -1,18 +1,21 @@
 using System.Globalization;
 using System.Text.Json;
+using Granary.Api.Usage;
 using Granary.Gateway;
+using Granary.Grains.Usage;
+using Granary.Storage.Replicas;
 
 namespace Granary.WebConsole;
 
 /// <summary>Serves the statistics of the last hour as JSON. With authentication enabled, it requires the root role.</summary>
-internal sealed class HistoryEndpoint(History history, RangeRates ranges, ConsoleCalls calls)
+internal sealed class HistoryEndpoint(History history, Replica replica, RequestSamples requests, ConsoleCalls calls)
 {
     /// <summary>The path under /console/.</summary>
     public const string Path = "history";
 
     /// <summary>
     /// Responds with all samples, or with those after <c>?after=</c>, in Unix milliseconds: their times, and for each name one value per sample,
-    /// null if there was nothing to measure. Then follows the current load of each range: its first key in base64, and reads and writes per
+    /// null if there was nothing to measure. Then follows this member's load on each range: its first key in base64, and reads and writes per
     /// second. Errors are those of the gateway.
     /// </summary>
     public async Task Serve(HttpContext context)
@@ -55,10 +58,11 @@ internal sealed class HistoryEndpoint(History history, RangeRates ranges, Consol
 
         json.WriteEndObject();
         json.WriteStartArray("ranges");
-        foreach (var range in ranges.Latest)
+        var map = replica.State.Ranges;
+        foreach (var (at, range) in (map is null ? [] : RangeReport.Rates(map, requests.Read().Requests)).Index())
         {
             json.WriteStartObject();
-            json.WriteBase64String("start", range.Start.Span);
+            json.WriteBase64String("start", map!.StartAt(at).Span);
             json.WritePropertyName("reads");
             Write(json, range.Reads);
             json.WritePropertyName("writes");
@@ -71,15 +75,15 @@ internal sealed class HistoryEndpoint(History history, RangeRates ranges, Consol
         await json.FlushAsync(context.RequestAborted);
     }
 
-    private static void Write(Utf8JsonWriter json, float value)
+    private static void Write(Utf8JsonWriter json, double value)
     {
-        if (float.IsNaN(value))
+        if (double.IsNaN(value))
         {
             json.WriteNullValue();
         }
         else
         {
-            json.WriteNumberValue(Math.Round((double)value, 3));
+            json.WriteNumberValue(Math.Round(value, 3));
         }
     }
 }

@@ -15,7 +15,6 @@ internal sealed partial class HistorySampler : BackgroundService
 
     private readonly Replica _replica;
     private readonly History _history;
-    private readonly RangeRates _ranges;
     private readonly TimeProvider _time;
     private readonly ILogger _logger;
     private readonly MeterListener _listener = new();
@@ -27,11 +26,10 @@ internal sealed partial class HistorySampler : BackgroundService
     private long _events;
 
     public HistorySampler(
-        Replica replica, RpcMetrics rpcs, History history, RangeRates ranges, IMeterFactory meters, TimeProvider time, ILogger<HistorySampler> logger)
+        Replica replica, RpcMetrics rpcs, History history, IMeterFactory meters, TimeProvider time, ILogger<HistorySampler> logger)
     {
         _replica = replica;
         _history = history;
-        _ranges = ranges;
         _time = time;
         _logger = logger;
         var read = rpcs.Find(Kv + "Range")!;
@@ -98,7 +96,6 @@ internal sealed partial class HistorySampler : BackgroundService
         _sample[at++] = statistics.SizeBytes;
         _sample[at++] = statistics.InUseBytes;
         _sample[at] = _replica.State.Term;
-        _ranges.Measure(elapsed);
         _history.Add(_time.GetUtcNow(), _sample);
     }
 

@@ -67,6 +67,7 @@ internal static class JsonMessageWriter
             ulong number => number != 0,
             int number => number != 0,
             uint number => number != 0,
+            double number => number != 0,
             Enum number => Number(number) != 0,
             _ => throw Unexpected(field),
         };
@@ -97,6 +98,9 @@ internal static class JsonMessageWriter
                 writer.WriteNumberValue(number);
                 break;
             case uint number:
+                writer.WriteNumberValue(number);
+                break;
+            case double number:
                 writer.WriteNumberValue(number);
                 break;
             case Enum number when field.EnumType.FindValueByNumber(Number(number)) is { } named:

@@ -1,6 +1,7 @@
 using System.Net;
 using Granary.Api;
 using Granary.Api.Identity;
+using Granary.Grains.Balancing;
 using Granary.Grains.Hosting;
 using Granary.Hosting.Data;
 using Granary.Replication.Engines;
@@ -142,6 +143,9 @@ internal sealed record ServerOptions
 
     /// <summary>The keys at which the keyspace of a new cluster is split into ranges.</summary>
     public IReadOnlyList<string> InitialRangeSplits { get; init; } = [];
+
+    /// <summary>When ranges are split and merged automatically.</summary>
+    public BalancingOptions Balancing { get; init; } = new();
 
     /// <summary>The settings for JSON web tokens; null for simple tokens.</summary>
     public JwtOptions? Jwt { get; init; }

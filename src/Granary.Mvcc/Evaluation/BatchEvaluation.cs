@@ -1,6 +1,7 @@
 using Google.Protobuf;
 using Granary.Mvcc.Auth;
 using Granary.Mvcc.Errors;
+using Granary.Mvcc.Limits;
 using Granary.Protos;
 
 namespace Granary.Mvcc.Evaluation;
@@ -61,6 +62,9 @@ public sealed class BatchEvaluation
 
     /// <summary>The batch's read set and write set of leases.</summary>
     public LeaseFacts Leases => _batch.Leases;
+
+    /// <inheritdoc cref="BatchState.Quotas"/>
+    public QuotaLedger? Quotas => _batch.Quotas;
 
     /// <summary>Whether the batch changed nothing, so that there is nothing to append.</summary>
     public bool IsIdle => Commits.Count == 0 && _leaseChanges.Count == 0;

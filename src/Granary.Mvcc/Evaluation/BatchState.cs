@@ -1,4 +1,5 @@
 using Granary.Mvcc.Errors;
+using Granary.Mvcc.Limits;
 using Granary.Protos;
 
 namespace Granary.Mvcc.Evaluation;
@@ -34,6 +35,9 @@ internal sealed class BatchState(IKeyspaceView committed)
     public bool ReliesOnFirstRevision { get; set; }
 
     public LeaseFacts Leases { get; } = new();
+
+    /// <summary>What the batch adds to the quotas; null if there are none.</summary>
+    public QuotaLedger? Quotas { get; } = committed.Limits.Quotas.Count > 0 ? new QuotaLedger(committed) : null;
 
     /// <summary>Called with the number of additional bytes read for the responses. It may throw to abort the request.</summary>
     public Action<long>? OnRead { get; set; }
@@ -88,10 +92,12 @@ internal sealed class BatchState(IKeyspaceView committed)
     }
 
     /// <summary>Turns the current request's changes, if any, into one commit.</summary>
+    /// <inheritdoc cref="QuotaLedger.Add" path="/exception"/>
     public void Keep()
     {
         if (_effects.Count > 0)
         {
+            Quotas?.Add(_effects);
             foreach (var effect in _effects)
             {
                 ChangeCount += effect.Count;

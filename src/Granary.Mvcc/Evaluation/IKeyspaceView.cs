@@ -1,6 +1,7 @@
 using Google.Protobuf;
 using Granary.Mvcc.Auth;
 using Granary.Mvcc.Keys;
+using Granary.Mvcc.Limits;
 using Granary.Protos;
 
 namespace Granary.Mvcc.Evaluation;
@@ -19,6 +20,12 @@ public interface IKeyspaceView
 
     /// <summary>Users, roles and whether authentication is on, in this state.</summary>
     AuthState Auth { get; }
+
+    /// <summary>The limits in this state.</summary>
+    LimitSet Limits => LimitSet.Empty;
+
+    /// <summary>The usage of a prefix that has a quota, in this state or a later one. Null while it is being counted.</summary>
+    QuotaUsage? UsageOf(ByteString prefix) => null;
 
     /// <summary>Whether a lease exists in this state.</summary>
     bool HasLease(long id);

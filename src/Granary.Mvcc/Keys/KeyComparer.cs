@@ -19,5 +19,8 @@ public sealed class KeyComparer : IComparer<ByteString>, IEqualityComparer<ByteS
     public int GetHashCode(ByteString obj) => HashOf(obj.Span);
 
     /// <summary>The hash of a key, with a seed of this process.</summary>
-    public static int HashOf(ReadOnlySpan<byte> key) => (int)XxHash3.HashToUInt64(key, Seed);
+    public static int HashOf(ReadOnlySpan<byte> key) => (int)LongHashOf(key);
+
+    /// <summary>A 64-bit hash of a key, with a seed of this process. Each salt gives an independent hash.</summary>
+    public static ulong LongHashOf(ReadOnlySpan<byte> key, long salt = 0) => XxHash3.HashToUInt64(key, Seed + salt);
 }

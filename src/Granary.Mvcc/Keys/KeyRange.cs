@@ -28,6 +28,19 @@ public readonly record struct KeyRange(ByteString Start, ByteString End)
     /// <summary>The first key after the range, or null if the range is unbounded.</summary>
     public ByteString? ExclusiveEnd() => IsSingleKey ? Successor(Start) : IsOpenEnded ? null : End;
 
+    /// <summary>The keys that start with a prefix.</summary>
+    public static KeyRange OfPrefix(ByteString prefix)
+    {
+        var end = prefix.Span.TrimEnd(byte.MaxValue).ToArray();
+        if (end.Length == 0)
+        {
+            return prefix.IsEmpty ? All : new KeyRange(prefix, OpenEnd);
+        }
+
+        end[^1]++;
+        return new KeyRange(prefix, UnsafeByteOperations.UnsafeWrap(end));
+    }
+
     /// <summary>The smallest key that sorts after <paramref name="key"/>.</summary>
     public static ByteString Successor(ByteString key)
     {

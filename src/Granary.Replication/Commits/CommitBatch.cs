@@ -1,5 +1,6 @@
 using System.Diagnostics;
 using Granary.Mvcc.Evaluation;
+using Granary.Mvcc.Keys;
 
 namespace Granary.Replication.Commits;
 
@@ -7,13 +8,11 @@ namespace Granary.Replication.Commits;
 /// <param name="Evaluation">The commits. Their revisions are renumbered to match the batch's position in the log.</param>
 /// <param name="EvaluatedAt">The applied index of the state on which the batch was evaluated.</param>
 /// <param name="Term">The term in which it was evaluated.</param>
-/// <param name="RangeMapVersion">The version of the range map by which it was routed.</param>
-/// <param name="Fence">Called at most once, after all other conflict checks have passed. False rejects the batch.</param>
+/// <param name="Ranges">The ranges that contain its keys, in which nothing else is written until it has an outcome.</param>
 /// <param name="Requests">The trace contexts of the batch's sampled requests.</param>
 public sealed record CommitBatch(
     BatchEvaluation Evaluation,
     long EvaluatedAt,
     long Term,
-    long RangeMapVersion,
-    Func<bool>? Fence,
+    IReadOnlyList<RangeId> Ranges,
     IReadOnlyList<ActivityContext> Requests);

@@ -84,7 +84,12 @@ public sealed partial class CommitLog : ICommitLog, IDisposable
         return pending.Completion.Task;
     }
 
-    public Task SetAlarm(AlarmRecord alarm, Caller caller) => AppendAsIs(alarm, caller);
+    public Task Administer(LogRecord record, Caller caller)
+    {
+        var pending = new PendingAdminRecord(record, caller);
+        _waiting.Add(pending);
+        return pending.Completion.Task;
+    }
 
     public Task ChangeAuth(Func<AuthState, AuthChange?> evaluate)
     {
@@ -92,8 +97,6 @@ public sealed partial class CommitLog : ICommitLog, IDisposable
         _waiting.Add(pending);
         return pending.Completion.Task;
     }
-
-    public Task SetPeerUrls(PeerUrlsRecord peerUrls, Caller caller) => AppendAsIs(peerUrls, caller);
 
     /// <summary>Stops accepting records, and waits until the pending ones are processed.</summary>
     public void Finish()
@@ -134,13 +137,6 @@ public sealed partial class CommitLog : ICommitLog, IDisposable
         _ownLoss.Dispose();
         Close();
         _records.Dispose();
-    }
-
-    private Task AppendAsIs(LogRecord record, Caller caller)
-    {
-        var pending = new PendingMemberRecord(record, caller);
-        _waiting.Add(pending);
-        return pending.Completion.Task;
     }
 
     private bool CanApplyDeferred => _failure is null && _replica.CanApplyDeferred;

@@ -38,7 +38,7 @@ internal sealed partial class GroupCommit
         _space = space;
         _metrics = options.Metrics;
         BeginTerm(options);
-        _sequencer = new Sequencer(replica.State);
+        _sequencer = new Sequencer(replica.State, replica.Quotas);
     }
 
     /// <summary>Commits a group and completes all its pending records.</summary>
@@ -122,6 +122,7 @@ internal sealed partial class GroupCommit
         var commits = 0;
         var bytes = 0L;
         var version = _clusterVersion();
+        _sequencer.BeginGroup();
         foreach (var pending in group)
         {
             if (_sequencer.Place(pending, _replica.State.Term, _space.Disk) is { } record)

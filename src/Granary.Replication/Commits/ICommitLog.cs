@@ -37,9 +37,12 @@ public interface ICommitLog
     /// batch.</exception>
     Task Compact(long revision, Caller caller);
 
-    /// <summary>Raises or disarms an alarm. Returns once the change applies to every write that is evaluated.</summary>
-    /// <exception cref="Mvcc.Errors.EtcdException">As for a batch.</exception>
-    Task SetAlarm(AlarmRecord alarm, Caller caller);
+    /// <summary>
+    /// Appends a record that requires the root role: an alarm, this member's peer URLs, a limit, or a change of ranges that the caller has latched. Returns once
+    /// it applies to every write that is evaluated.
+    /// </summary>
+    /// <exception cref="Mvcc.Errors.EtcdException">The record is not valid at its position in the log, or the append failed as it can for a batch.</exception>
+    Task Administer(LogRecord record, Caller caller);
 
     /// <summary>
     /// Changes users, roles or whether authentication is enabled. Returns once the change applies to every request that is evaluated.
@@ -48,8 +51,4 @@ public interface ICommitLog
     /// called once, on the log's thread, and an exception that it throws becomes the outcome.</param>
     /// <exception cref="Mvcc.Errors.EtcdException">As for a batch, or thrown by <paramref name="evaluate"/>.</exception>
     Task ChangeAuth(Func<AuthState, AuthChange?> evaluate);
-
-    /// <summary>Records the URLs at which other members reach this member.</summary>
-    /// <exception cref="Mvcc.Errors.EtcdException">As for a batch.</exception>
-    Task SetPeerUrls(PeerUrlsRecord peerUrls, Caller caller);
 }

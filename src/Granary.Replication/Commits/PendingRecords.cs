@@ -65,8 +65,8 @@ internal sealed class PendingCompaction(long revision, Caller caller) : PendingS
     public long Revision => revision;
 }
 
-/// <summary>An alarm, or the URLs of this member.</summary>
-internal sealed class PendingMemberRecord(LogRecord content, Caller caller) : PendingSystemRecord
+/// <summary>An alarm, the URLs of this member, a limit or a range change.</summary>
+internal sealed class PendingAdminRecord(LogRecord content, Caller caller) : PendingSystemRecord
 {
     public Caller Caller => caller;
 

@@ -1,12 +1,18 @@
+using Google.Protobuf;
 using Granary.Mvcc.Auth;
 using Granary.Mvcc.Errors;
 using Granary.Mvcc.Evaluation;
+using Granary.Mvcc.Keys;
+using Granary.Mvcc.Limits;
+using Granary.Protos.Admin;
 using Granary.Storage.Replicas;
+using Granary.Storage.Usage;
 
 namespace Granary.Replication.Commits;
 
 /// <summary>Orders records in the log, assigns their revisions, and rejects batches that were evaluated on outdated state.</summary>
 /// <param name="state">The replica's state before the first record to be sequenced.</param>
+/// <param name="quotas">The replica's usage of the quotas, which includes all groups before the current one.</param>
 /// <remarks>
 /// <para>
 /// Writes use optimistic concurrency. A grain evaluates a batch on a snapshot of the replica, and the sequencer later validates it against
@@ -19,41 +25,45 @@ namespace Granary.Replication.Commits;
 /// validates its own large range deletions. The sequencer checks the state that ranges share. A batch conflicts if any of these holds:
 /// </para>
 /// <list type="bullet">
-/// <item>Its range map version is not the current one, so it may have been routed to a grain that does not own its keys.</item>
+/// <item>One of its ranges has been split or merged, so another grain owns its keys.</item>
 /// <item>
 /// Its outcome depends on the number of one of its own revisions, and another batch has taken that revision. This happens when a
 /// transaction compares or filters by a revision written earlier in the same batch. Any other batch is simply renumbered.
 /// </item>
 /// <item>
-/// An alarm or auth record was sequenced after its snapshot. The batch may contain a write that the alarm forbids, or whose permission has
-/// since been revoked.
+/// An alarm, auth or limit record was sequenced after its snapshot. The batch may contain a write that the alarm or the limit forbids, or whose
+/// permission has since been revoked.
 /// </item>
 /// <item>
 /// A lease in its read set has changed since its snapshot (see <c>LeaseFences</c>). Otherwise a put could attach a key to a revoked lease,
 /// or a revocation could miss a key that another range has just attached.
 /// </item>
-/// <item>
-/// Its fence returns false: the latch of a cross-range write has expired, so its ranges may have resumed writing. This check must come
-/// last, because a successful fence commits the latch and prevents it from expiring.
-/// </item>
+/// <item>Together with the batches of other ranges, it would exceed a quota.</item>
 /// </list>
 /// <para>
 /// A conflicting batch leaves nothing in the log. Its grain re-evaluates and retries it, which the client does not see. Two cases fail
 /// instead of being retried: a batch from another term, and any batch while only the disk space reserved for compactions is left.
 /// </para>
 /// </remarks>
-internal sealed class Sequencer(ReplicaState state)
+internal sealed class Sequencer(ReplicaState state, QuotaCounters quotas)
 {
     private readonly LeaseFences _leases = new();
-    private readonly long _rangeMapVersion = state.Ranges!.Version;
+
+    // What the batches of the current group add to the usage of each quota's prefix.
+    private readonly Dictionary<ByteString, DataSize> _unappliedUsage = new(KeyComparer.Instance);
+    private RangeMap _ranges = state.Ranges!;
+    private LimitSet _limits = state.Limits;
     private long _compactedRevision = state.CompactedRevision;
     private AuthState _auth = state.Auth;
 
-    // The index of the last alarm or auth record. A batch evaluated before it conflicts.
+    // The index of the last alarm, auth or limit record. A batch evaluated before it conflicts.
     private long _rulesIndex;
 
     /// <summary>The revision after all sequenced records, whether or not they have been applied.</summary>
     public long LastRevision { get; private set; } = state.Revision;
+
+    /// <summary>Starts a group. All earlier records must have been applied.</summary>
+    public void BeginGroup() => _unappliedUsage.Clear();
 
     /// <summary>
     /// Validates a pending record and returns the log record to append. Returns null if it is rejected, conflicts or changes nothing.
@@ -72,14 +82,14 @@ internal sealed class Sequencer(ReplicaState state)
 
                 return new CompactionRecord(compaction.Revision);
 
-            case PendingMemberRecord member:
-                if (AccessRules.CheckAdmin(_auth, member.Caller) is { } denied)
+            case PendingAdminRecord admin:
+                if ((AccessRules.CheckAdmin(_auth, admin.Caller) ?? Check(admin.Content)) is { } denied)
                 {
-                    member.Refuse(new EtcdException(denied));
+                    admin.Refuse(new EtcdException(denied));
                     return null;
                 }
 
-                return member.Content;
+                return admin.Content is RangeChangeRecord { Change: var idle } && ReferenceEquals(_ranges.With(idle), _ranges) ? null : admin.Content;
 
             case PendingAuthChange change:
                 return change.Evaluate(_auth);
@@ -98,11 +108,11 @@ internal sealed class Sequencer(ReplicaState state)
                 }
 
                 var first = LastRevision + 1;
-                if (batch.RangeMapVersion != _rangeMapVersion
+                if (!_ranges.Contains(batch.Ranges)
                     || (batch.Evaluation.ReliesOnFirstRevision && batch.Evaluation.FirstRevision != first)
                     || batch.EvaluatedAt < _rulesIndex
                     || !_leases.Hold(batch.Evaluation.Leases, batch.EvaluatedAt)
-                    || batch.Fence?.Invoke() is false)
+                    || batch.Evaluation.Quotas?.Fits(UsageOf) is false)
                 {
                     waiting.Completion.TrySetResult(AppendOutcome.Refused);
                     return null;
@@ -124,6 +134,10 @@ internal sealed class Sequencer(ReplicaState state)
         if (pending is PendingBatch { Batch.Evaluation: var evaluation })
         {
             _leases.Note(evaluation.Leases, evaluation.LeaseChanges, index);
+            foreach (var (quota, change) in evaluation.Quotas?.Changes ?? [])
+            {
+                _unappliedUsage[quota.Prefix] = _unappliedUsage.GetValueOrDefault(quota.Prefix) + change;
+            }
         }
 
         switch (record)
@@ -135,6 +149,13 @@ internal sealed class Sequencer(ReplicaState state)
                 _rulesIndex = index;
                 _auth = _auth.With(auth.Change);
                 return 0;
+            case LimitRecord limit:
+                _rulesIndex = index;
+                _limits = _limits.With(limit.Limit);
+                return 0;
+            case RangeChangeRecord ranges:
+                _ranges = _ranges.With(ranges.Change);
+                return 0;
             case CompactionRecord compaction:
                 _compactedRevision = compaction.Revision;
                 return 0;
@@ -145,4 +166,13 @@ internal sealed class Sequencer(ReplicaState state)
                 return 0;
         }
     }
+
+    private EtcdError? Check(LogRecord record) => record switch
+    {
+        RangeChangeRecord ranges => _ranges.Check(ranges.Change),
+        LimitRecord limit => LimitRules.Check(limit.Limit, _limits, _auth),
+        _ => null,
+    };
+
+    private DataSize? UsageOf(Limit quota) => quotas.Find(quota.Prefix) + _unappliedUsage.GetValueOrDefault(quota.Prefix);
 }

@@ -9,8 +9,11 @@ public static class ClusterVersion
 {
     public const int First = 1;
 
+    /// <summary>Adds the records that change ranges and limits, and the grain call that reports a member's load.</summary>
+    public const int RangesAndLimits = 2;
+
     /// <summary>The highest version that this release supports. Only the tests of rolling upgrades set it, to emulate the next release.</summary>
-    public static int Supported { get; internal set; } = First;
+    public static int Supported { get; internal set; } = RangesAndLimits;
 
     /// <summary>Returns the cluster version for members that support the given ones. A member that has never started has 0, and is checked when it does.</summary>
     public static int Raised(int current, IEnumerable<int> maxVersions) => Math.Max(current, maxVersions.Where(static version => version > 0).DefaultIfEmpty().Min());

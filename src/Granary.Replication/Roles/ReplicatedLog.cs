@@ -26,9 +26,7 @@ internal sealed class ReplicatedLog(RoleLoop roles, Replica replica, Func<DiskCa
 
     public Task Compact(long revision, Caller caller) => Leading.Compact(revision, caller);
 
-    public Task SetAlarm(AlarmRecord alarm, Caller caller) => Leading.SetAlarm(alarm, caller);
+    public Task Administer(LogRecord record, Caller caller) => Leading.Administer(record, caller);
 
     public Task ChangeAuth(Func<AuthState, AuthChange?> evaluate) => Leading.ChangeAuth(evaluate);
-
-    public Task SetPeerUrls(PeerUrlsRecord peerUrls, Caller caller) => Leading.SetPeerUrls(peerUrls, caller);
 }

@@ -7,8 +7,14 @@ namespace Granary.Storage.Migrations;
 /// <summary>The version of the encoding of a store and of the log records that follow it. It is the first byte of the stored <see cref="ReplicaState"/>.</summary>
 public static class StoreFormat
 {
-    /// <summary>The format that this build writes. Changing it requires a step in <see cref="MigrationSteps"/> for the format it replaces.</summary>
+    /// <summary>The format of a new store. Changing it requires a step in <see cref="MigrationSteps"/> for the format it replaces.</summary>
     public const byte Current = 5;
+
+    /// <summary>
+    /// <see cref="Current"/> plus range changes and limits. It needs no migration: a store takes this number with the first such record, so that a release that
+    /// would ignore them refuses the store.
+    /// </summary>
+    public const byte Extended = 6;
 
     /// <summary>Stored in place of the format while a store is being filled.</summary>
     internal const byte Unfinished = 0;
@@ -26,12 +32,12 @@ public static class StoreFormat
 
         var probe = RocksProbe.Read(directory, ReplicaState.StateKey);
         var format = probe.MetaValue is [var first, ..] ? first : Unfinished;
-        if (format > Current)
+        if (format > Extended)
         {
-            throw UnsupportedFormatException.Newer(directory, $"store format {format} (this release reads up to {Current})");
+            throw UnsupportedFormatException.Newer(directory, $"store format {format} (this release reads up to {Extended})");
         }
 
-        if (format is Current or Unfinished)
+        if (format is Current or Extended or Unfinished)
         {
             return probe.UnknownFamilies is [var family, ..] ? throw UnsupportedFormatException.Newer(directory, $"the unknown column family \"{family}\"") : null;
         }

@@ -50,6 +50,17 @@ internal static class KeyValueCodec
         return (modRevision, (int)reader.Varint());
     }
 
+    public static int ValueLength(ReadOnlySpan<byte> stored)
+    {
+        var reader = new ByteReader(stored);
+        reader.Varint();
+        reader.Varint();
+        reader.Varint();
+        reader.Varint();
+        reader.Varint();
+        return reader.Rest.Length;
+    }
+
     public static long ReadModRevision(ReadOnlySpan<byte> stored)
     {
         var reader = new ByteReader(stored);

@@ -17,6 +17,8 @@ public abstract record LogRecord
         Alarm = 4,
         PeerUrls = 5,
         Auth = 6,
+        Ranges = 7,
+        Limit = 8,
     }
 
     /// <summary>The first cluster version whose members can all apply this record. The leader rejects it in an earlier one.</summary>
@@ -35,6 +37,8 @@ public abstract record LogRecord
             Kind.Alarm => AlarmRecord.Decode(ref reader),
             Kind.PeerUrls => PeerUrlsRecord.Decode(ref reader),
             Kind.Auth => AuthRecord.Decode(ref reader),
+            Kind.Ranges => RangeChangeRecord.Decode(ref reader),
+            Kind.Limit => new LimitRecord(Protos.Admin.Limit.Parser.ParseFrom(reader.LengthAndBytes())),
             _ => throw new InvalidDataException($"a log record has the unknown kind {(byte)kind}"),
         };
         return reader.IsAtEnd ? record : throw new InvalidDataException("a log record has trailing bytes");

@@ -1,4 +1,5 @@
 using Granary.Storage.Stores;
+using Granary.Storage.Usage;
 
 namespace Granary.Storage.Replicas;
 
@@ -11,16 +12,18 @@ internal sealed class PublishedViews : IDisposable
 {
     private readonly IStore _store;
     private readonly KeyCounts _counts;
+    private readonly QuotaCounters _quotas;
     private readonly StorageMetrics _metrics;
     private readonly Action _onViewFreed;
     private int _openCount;
     private volatile ReplicaView _current;
     private volatile bool _isDisposed;
 
-    public PublishedViews(IStore store, ReplicaState state, KeyCounts counts, StorageMetrics metrics)
+    public PublishedViews(IStore store, ReplicaState state, KeyCounts counts, QuotaCounters quotas, StorageMetrics metrics)
     {
         _store = store;
         _counts = counts;
+        _quotas = quotas;
         _metrics = metrics;
         _onViewFreed = () => Interlocked.Decrement(ref _openCount);
         _current = Open(state);
@@ -65,6 +68,6 @@ internal sealed class PublishedViews : IDisposable
     private ReplicaView Open(ReplicaState state)
     {
         Interlocked.Increment(ref _openCount);
-        return new ReplicaView(_store.Snapshot(), state, _counts, _metrics, _onViewFreed);
+        return new ReplicaView(_store.Snapshot(), state, _counts, _quotas, _metrics, _onViewFreed);
     }
 }

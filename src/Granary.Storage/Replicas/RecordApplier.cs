@@ -1,5 +1,6 @@
 using System.Diagnostics;
 using Granary.Mvcc.Evaluation;
+using Granary.Storage.Migrations;
 using Granary.Storage.Stores;
 
 namespace Granary.Storage.Replicas;
@@ -33,9 +34,19 @@ internal sealed class RecordApplier(StagedState staged, VersionWriter versions, 
                     LeaderId = term.LeaderId,
                     ClusterId = term.ClusterId,
                     MemberId = term.MemberId,
-                    Ranges = term.Ranges,
+
+                    // A later term repeats the current map, but without its automatic boundaries marked.
+                    Ranges = staged.State.Ranges ?? term.Ranges,
                 };
                 staged.RangesChanged = true;
+                break;
+            case RangeChangeRecord ranges:
+                staged.State = staged.State with { Ranges = staged.State.Ranges!.With(ranges.Change), Format = StoreFormat.Extended };
+                staged.RangesChanged = true;
+                break;
+            case LimitRecord limit:
+                staged.State = staged.State with { Limits = staged.State.Limits.With(limit.Limit), Format = StoreFormat.Extended };
+                StoredLimits.Put(staged.Batch, staged.State.Limits);
                 break;
             case PeerUrlsRecord peers:
                 staged.State = staged.State with { PeerUrls = peers.Urls };

@@ -2,6 +2,7 @@ using System.Diagnostics;
 using System.Diagnostics.CodeAnalysis;
 using System.Diagnostics.Metrics;
 using Granary.Storage.Stores;
+using Granary.Storage.Usage;
 
 namespace Granary.Storage.Replicas;
 
@@ -37,7 +38,9 @@ public sealed class Replica : IDisposable
         _store = store;
         _staged = new StagedState(store);
         _counts = new KeyCounts(_staged.State.Revision);
-        _views = new PublishedViews(store, _staged.State, _counts, Metrics);
+        Sizes = new StoreSizes(ViewAndThen);
+        Quotas = new QuotaCounters(_staged.State.Limits, ViewAndThen);
+        _views = new PublishedViews(store, _staged.State, _counts, Quotas, Metrics);
         _versions = new VersionWriter(_staged.Batch, _views);
         _cleanup = new DeletionCleanup(_staged, _versions);
         _applier = new RecordApplier(_staged, _versions, _cleanup);
@@ -64,6 +67,12 @@ public sealed class Replica : IDisposable
 
     /// <summary>The most recent commits. Each is added after it has become visible.</summary>
     public CommitFeed Feed { get; }
+
+    /// <summary>Estimates the size of any prefix.</summary>
+    public StoreSizes Sizes { get; }
+
+    /// <summary>Counts the usage of the prefixes that have quotas.</summary>
+    public QuotaCounters Quotas { get; }
 
     /// <summary>The state after the last published record.</summary>
     public ReplicaState State => _views.State;
@@ -210,6 +219,15 @@ public sealed class Replica : IDisposable
         _store.Dispose();
     }
 
+    private ReplicaView ViewAndThen(Action action)
+    {
+        lock (_publishing)
+        {
+            action();
+            return View();
+        }
+    }
+
     private bool TryWriteBatch([NotNullWhen(false)] out StoreFullException? full)
     {
         lock (_publishing)
@@ -224,6 +242,10 @@ public sealed class Replica : IDisposable
                 return false;
             }
 
+            // First, so that the counts are never older than a view.
+            Quotas.Add(_versions.Changes, _staged.State.Limits);
+            Sizes.Add(_versions.Changes, _staged.State.CompactedRevision);
+            _versions.Changes.Clear();
             _views.Replace(_staged.State);
             _waiters.OnPublished();
         }

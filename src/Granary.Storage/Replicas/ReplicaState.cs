@@ -1,6 +1,7 @@
 using Google.Protobuf;
 using Granary.Mvcc.Auth;
 using Granary.Mvcc.Keys;
+using Granary.Mvcc.Limits;
 using Granary.Protos;
 using Granary.Storage.Migrations;
 using Granary.Storage.Stores;
@@ -34,6 +35,12 @@ public sealed record ReplicaState(
     /// <summary>Users, roles and whether authentication is on.</summary>
     public AuthState Auth { get; init; } = AuthState.Initial;
 
+    /// <summary>The quotas of prefixes and the request rates of users.</summary>
+    public LimitSet Limits { get; init; } = LimitSet.Empty;
+
+    /// <summary><see cref="StoreFormat.Current"/> or <see cref="StoreFormat.Extended"/>.</summary>
+    public byte Format { get; init; } = StoreFormat.Current;
+
     /// <summary>The leader that wrote the last record; 0 if there was none. With the applied index, it identifies the log that this state belongs to.</summary>
     public ulong LeaderId { get; init; }
 
@@ -64,11 +71,7 @@ public sealed record ReplicaState(
 
     internal static ReplicaState Load(IStoreSnapshot snapshot)
     {
-        var ranges = snapshot.Read(Family.Meta, RangesKey, 0, static (value, _) =>
-        {
-            var reader = new ByteReader(value);
-            return RangeMapCodec.Read(ref reader);
-        });
+        var ranges = snapshot.Read(Family.Meta, RangesKey, 0, static (value, _) => RangeMapCodec.ReadStored(value));
         var alarms = snapshot.Read(Family.Meta, AlarmsKey, 0, static (value, _) => AlarmResponse.Parser.ParseFrom(value))?.Alarms.ToArray() ?? [];
         var peerUrls = snapshot.Read(Family.Meta, PeerUrlsKey, 0, static (value, _) => MemberUpdateRequest.Parser.ParseFrom(value));
         return snapshot.Read(Family.Meta, StateKey, (ranges, alarms), static (value, known) =>
@@ -81,10 +84,10 @@ public sealed record ReplicaState(
                     "the store was left by an interrupted restore: remove the directory, then restore or import again");
             }
 
-            if (format != StoreFormat.Current)
+            if (format is not (StoreFormat.Current or StoreFormat.Extended))
             {
                 throw new InvalidDataException(
-                    $"the store has format {format}, but this release reads format {StoreFormat.Current}: save a snapshot with the release that wrote it, and restore that snapshot");
+                    $"the store has format {format}, but this release reads formats {StoreFormat.Current} and {StoreFormat.Extended}: save a snapshot with the release that wrote it, and restore that snapshot");
             }
 
             return new ReplicaState(
@@ -92,9 +95,10 @@ public sealed record ReplicaState(
                 known.ranges, known.alarms)
             {
                 LeaderId = (ulong)reader.Varint(),
+                Format = format,
             };
         }) is { } state
-            ? state with { Deferred = DeferredDeletion.Load(snapshot), PeerUrls = peerUrls?.PeerURLs, Auth = AuthRecords.Load(snapshot) }
+            ? state with { Deferred = DeferredDeletion.Load(snapshot), PeerUrls = peerUrls?.PeerURLs, Auth = AuthRecords.Load(snapshot), Limits = StoredLimits.Load(snapshot) }
             : Initial;
     }
 
@@ -110,7 +114,7 @@ public sealed record ReplicaState(
     internal void Store(IStoreBatch batch, ByteWriter scratch, bool withRanges, bool withMembers)
     {
         scratch.Clear();
-        scratch.Byte(StoreFormat.Current);
+        scratch.Byte(Format);
         scratch.Varint(AppliedIndex);
         scratch.Varint(Term);
         scratch.Varint(Revision);
@@ -122,7 +126,7 @@ public sealed record ReplicaState(
         if (withRanges && Ranges is not null)
         {
             scratch.Clear();
-            RangeMapCodec.Write(scratch, Ranges);
+            RangeMapCodec.WriteStored(scratch, Ranges);
             batch.Put(Family.Meta, RangesKey, scratch.Written);
         }
 

@@ -2,8 +2,10 @@ using Google.Protobuf;
 using Granary.Mvcc.Auth;
 using Granary.Mvcc.Evaluation;
 using Granary.Mvcc.Keys;
+using Granary.Mvcc.Limits;
 using Granary.Protos;
 using Granary.Storage.Stores;
+using Granary.Storage.Usage;
 
 namespace Granary.Storage.Replicas;
 
@@ -22,13 +24,15 @@ public sealed class ReplicaView : IKeyspaceView, IDisposable
 
     private readonly IStoreSnapshot _snapshot;
     private readonly KeyCounts _counts;
+    private readonly QuotaCounters _quotas;
     private readonly Action _onFreed;
     private int _holders = 1;
 
-    internal ReplicaView(IStoreSnapshot snapshot, ReplicaState state, KeyCounts counts, StorageMetrics metrics, Action onFreed)
+    internal ReplicaView(IStoreSnapshot snapshot, ReplicaState state, KeyCounts counts, QuotaCounters quotas, StorageMetrics metrics, Action onFreed)
     {
         _snapshot = snapshot;
         _counts = counts;
+        _quotas = quotas;
         _onFreed = onFreed;
         State = state;
         Metrics = metrics;
@@ -47,6 +51,15 @@ public sealed class ReplicaView : IKeyspaceView, IDisposable
     public bool HasAlarm(AlarmType kind) => State.HasAlarm(kind);
 
     public AuthState Auth => State.Auth;
+
+    /// <summary>Whether the cleanup of a bulk deletion is in progress.</summary>
+    public bool HasUnfinishedDeletion => State.Deferred.Count > 0;
+
+    public LimitSet Limits => State.Limits;
+
+    public QuotaUsage? UsageOf(ByteString prefix) => _quotas.Find(prefix) is { } size
+        ? new QuotaUsage(size, HasUnfinishedDeletion && IsBeingDeleted(KeyRange.OfPrefix(prefix)))
+        : null;
 
     public bool HasLease(long id) => GrantedTtlSeconds(id) != 0;
 
@@ -304,6 +317,9 @@ public sealed class ReplicaView : IKeyspaceView, IDisposable
 
         return false;
     }
+
+    private bool IsBeingDeleted(KeyRange keys) =>
+        State.Deferred.Any(deferred => keys.Contains(deferred.Deletion.Within.Start) || deferred.Deletion.Within.Contains(keys.Start));
 
     private IEnumerable<StoredEvent> EventsInStore(byte[] start, byte[]? end)
     {

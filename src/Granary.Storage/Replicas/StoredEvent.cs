@@ -27,6 +27,8 @@ public readonly record struct StoredEvent(long Revision, int Sub, bool IsDelete,
         return key;
     }
 
+    internal static long RevisionOf(ReadOnlySpan<byte> key) => BinaryPrimitives.ReadInt64BigEndian(key);
+
     /// <summary>Writes everything except the superseded version, which the caller appends.</summary>
     internal static void Write(ByteWriter target, bool isDelete, long previousModRevision, long historyRevision, ReadOnlySpan<byte> key)
     {
@@ -59,7 +61,7 @@ public readonly record struct StoredEvent(long Revision, int Sub, bool IsDelete,
     {
         var changed = Read(value, out var isDelete, out var previousModRevision, out var historyRevision, out var previous);
         return new StoredEvent(
-            BinaryPrimitives.ReadInt64BigEndian(key), BinaryPrimitives.ReadInt32BigEndian(key[8..]), isDelete, ByteString.CopyFrom(changed), previousModRevision)
+            RevisionOf(key), BinaryPrimitives.ReadInt32BigEndian(key[8..]), isDelete, ByteString.CopyFrom(changed), previousModRevision)
         {
             HistoryRevision = historyRevision,
             HasPrevious = !previous.IsEmpty,

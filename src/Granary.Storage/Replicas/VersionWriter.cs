@@ -3,6 +3,7 @@ using Granary.Mvcc.Evaluation;
 using Granary.Mvcc.Keys;
 using Granary.Protos;
 using Granary.Storage.Stores;
+using Granary.Storage.Usage;
 
 namespace Granary.Storage.Replicas;
 
@@ -29,6 +30,9 @@ internal sealed class VersionWriter(IStoreBatch batch, PublishedViews views)
     private long _putBytes;
     private long _deletes;
 
+    /// <summary>The batch's changes of current versions. The replica clears the list when it has published them.</summary>
+    public List<VersionChange> Changes { get; } = [];
+
     /// <summary>Puts or deletes one key, and returns the version that it superseded, or null.</summary>
     /// <exception cref="InvalidOperationException">The replica does not hold the version that the effect supersedes.</exception>
     public KeyValue? Write(in Effect effect, long revision, int sub)
@@ -38,6 +42,8 @@ internal sealed class VersionWriter(IStoreBatch batch, PublishedViews views)
         var previous = effect.PreviousModRevision != 0 ? Supersede(effect, revision) : null;
         _events.Put(revision, sub, effect.IsDelete, key.Span, effect.PreviousModRevision, _superseded.Written);
         MoveAttachment(key, previous?.Lease ?? 0, effect.Pair.Lease);
+        Changes.Add(new VersionChange(
+            key, previous is null ? 0 : key.Length + previous.Value.Length, effect.PreviousModRevision, effect.IsDelete ? 0 : key.Length + effect.Pair.Value.Length, revision));
 
         if (effect.IsDelete)
         {
@@ -82,7 +88,7 @@ internal sealed class VersionWriter(IStoreBatch batch, PublishedViews views)
     {
         LoadNewest(newest.Key);
         _events.PutAhead(newest.Key.Span, deletedAt, _superseded.Written);
-        RemoveLatest(newest.Key, newest.Lease);
+        RemoveLatest(newest.Key, deletedAt);
         _staged[newest.Key] = default;
     }
 
@@ -107,7 +113,7 @@ internal sealed class VersionWriter(IStoreBatch batch, PublishedViews views)
         else
         {
             view.CopyNewest(deleted.Key, _superseded);
-            RemoveLatest(deleted.Key, KeyValueCodec.ReadModRevisionAndLease(LatestEntry.KeyValueOf(_superseded.Written)).Lease);
+            RemoveLatest(deleted.Key, revision);
         }
 
         _events.Put(revision, sub, isDelete: true, deleted.Key.Span, deleted.ModRevision, writesHistory ? _superseded.Written : []);
@@ -167,8 +173,12 @@ internal sealed class VersionWriter(IStoreBatch batch, PublishedViews views)
         }
     }
 
-    private void RemoveLatest(ByteString key, long lease)
+    /// <summary>Removes the version that is loaded as the superseded one.</summary>
+    private void RemoveLatest(ByteString key, long deletedAt)
     {
+        var stored = LatestEntry.KeyValueOf(_superseded.Written);
+        var (modRevision, lease) = KeyValueCodec.ReadModRevisionAndLease(stored);
+        Changes.Add(new VersionChange(key, key.Length + KeyValueCodec.ValueLength(stored), modRevision, 0, deletedAt));
         MoveAttachment(key, lease, 0);
         batch.Delete(Family.Latest, key.Span);
         _deletes++;

@@ -23,6 +23,11 @@ internal static class EtcdBackend
 
     public static ReadOnlySpan<byte> Roles => "authRoles"u8;
 
+    /// <summary>Granary's own bucket, which etcd keeps but does not read. It exists only if there are limits.</summary>
+    public static ReadOnlySpan<byte> Granary => "granary"u8;
+
+    public static ReadOnlySpan<byte> Limits => "limits"u8;
+
     public static ReadOnlySpan<byte> ConsistentIndex => "consistent_index"u8;
 
     public static ReadOnlySpan<byte> Term => "term"u8;

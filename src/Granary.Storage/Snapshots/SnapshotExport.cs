@@ -148,6 +148,13 @@ public sealed class SnapshotExport : IDisposable
         writer.Add(EtcdBackend.ClusterVersion, ClusterVersion);
         writer.EndBucket();
 
+        if (_state.Limits.Count > 0)
+        {
+            writer.BeginBucket(EtcdBackend.Granary);
+            writer.Add(EtcdBackend.Limits, StoredLimits.Encode(_state.Limits));
+            writer.EndBucket();
+        }
+
         writer.BeginBucket(EtcdBackend.Keys);
         var records = _records.Read(withData);
         while (records.MoveNext())

@@ -1,5 +1,6 @@
 using System.Buffers.Binary;
 using System.Text;
+using Granary.Mvcc.Limits;
 using Granary.Protos;
 using Granary.Storage.Bolt;
 using Granary.Storage.Replicas;
@@ -61,7 +62,8 @@ public sealed class SnapshotLoad
                 : throw new SnapshotRefusedException($"the revision {revision} cannot be increased by {bump}");
         }
 
-        _filler.Complete(isAuthEnabled, _source.AuthRevision, ReplicaState.Initial with { Revision = revision, CompactedRevision = compacted, Alarms = alarms });
+        _filler.Complete(
+            isAuthEnabled, _source.AuthRevision, ReplicaState.Initial with { Revision = revision, CompactedRevision = compacted, Alarms = alarms, Limits = ReadLimits() });
         return new RestoredCounts(revision, compacted, _filler.Records, _filler.Leases, users, roles, isAuthEnabled, alarms.Count, _filler.Gaps);
     }
 
@@ -115,6 +117,27 @@ public sealed class SnapshotLoad
         }
 
         return alarms;
+    }
+
+    private LimitSet ReadLimits()
+    {
+        var bucket = _source.Bucket(EtcdBackend.Granary);
+        while (bucket?.MoveNext() is true)
+        {
+            if (bucket.Key.SequenceEqual(EtcdBackend.Limits))
+            {
+                try
+                {
+                    return StoredLimits.Decode(bucket.Value);
+                }
+                catch (InvalidDataException exception)
+                {
+                    throw Damaged(bucket, $"the limits cannot be read: {exception.Message}");
+                }
+            }
+        }
+
+        return LimitSet.Empty;
     }
 
     private long LoadKeys(Action<long>? progress, CancellationToken cancellationToken)

@@ -1,4 +1,5 @@
 using Granary.Mvcc.Keys;
+using Granary.Storage.Migrations;
 using Granary.Storage.Replicas;
 using Granary.Storage.Stores;
 
@@ -150,6 +151,12 @@ internal sealed class StoreFiller : IDisposable
         }
 
         _store.Flush();
+        if (state.Limits.Count > 0)
+        {
+            StoredLimits.Put(_batch, state.Limits);
+            state = state with { Format = StoreFormat.Extended };
+        }
+
         state.Store(_batch, _value, withRanges: true, withMembers: true);
         _store.Write(_batch);
         _store.Flush();

@@ -52,9 +52,7 @@ internal sealed class InMemoryLog(params Replica[] replicas) : ICommitLog
 
     public Task Compact(long revision, Caller caller) => throw new NotSupportedException();
 
-    public Task SetAlarm(AlarmRecord alarm, Caller caller) => throw new NotSupportedException();
+    public Task Administer(LogRecord record, Caller caller) => throw new NotSupportedException();
 
     public Task ChangeAuth(Func<AuthState, AuthChange?> evaluate) => throw new NotSupportedException();
-
-    public Task SetPeerUrls(PeerUrlsRecord peerUrls, Caller caller) => throw new NotSupportedException();
 }

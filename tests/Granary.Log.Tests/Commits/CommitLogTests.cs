@@ -117,11 +117,11 @@ public sealed class CommitLogTests : IDisposable
     }
 
     [Fact]
-    public async Task A_fence_an_old_term_and_an_old_range_map_keep_a_batch_out()
+    public async Task A_batch_of_an_old_term_or_a_retired_range_is_not_written()
     {
         using var log = Open(new FaultyFiles((_, _) => false));
-        Assert.Equal(AppendOutcome.Refused, await log.Append(Puts(1) with { Fence = () => false }));
-        Assert.Equal(AppendOutcome.Refused, await log.Append(Puts(1) with { RangeMapVersion = 99 }));
+        await log.Administer(new RangeChangeRecord(new RangeChange(ByteString.CopyFromUtf8("m"), IsSplit: true, IsAutomatic: false)), Caller.Server);
+        Assert.Equal(AppendOutcome.Refused, await log.Append(Puts(1)));
         var fenced = await Assert.ThrowsAsync<EtcdException>(() => log.Append(Puts(1) with { Term = log.Term - 1 }));
         Assert.Equal(EtcdError.LeaderChanged, fenced.Error);
         Assert.Equal(1, _replica.State.Revision);
@@ -356,7 +356,7 @@ public sealed class CommitLogTests : IDisposable
 
         Assert.Equal(EtcdError.UserEmpty, (await Assert.ThrowsAsync<EtcdException>(() => log.Compact(2, Caller.Anonymous))).Error);
         Assert.Equal(EtcdError.PermissionDenied, (await Assert.ThrowsAsync<EtcdException>(() => log.Compact(2, Caller.Of("ann")))).Error);
-        Assert.Equal(EtcdError.PermissionDenied, (await Assert.ThrowsAsync<EtcdException>(() => log.SetPeerUrls(new PeerUrlsRecord([]), Caller.Of("ann")))).Error);
+        Assert.Equal(EtcdError.PermissionDenied, (await Assert.ThrowsAsync<EtcdException>(() => log.Administer(new PeerUrlsRecord([]), Caller.Of("ann")))).Error);
         Assert.Equal(-1, _replica.State.CompactedRevision);
         await log.Compact(2, Caller.Of("root"));
         Assert.Equal(2, _replica.State.CompactedRevision);
@@ -401,7 +401,7 @@ public sealed class CommitLogTests : IDisposable
             evaluation.Put(new PutRequest { Key = ByteString.CopyFromUtf8($"{prefix}{i}"), Value = ByteString.CopyFrom(new byte[valueBytes]) });
         }
 
-        return new CommitBatch(evaluation, view.State.AppliedIndex, _replica.State.Term, _replica.State.Ranges!.Version, null, []);
+        return new CommitBatch(evaluation, view.State.AppliedIndex, _replica.State.Term, [new RangeId(1)], []);
     }
 
     /// <summary>Deletes all keys, as a large deletion.</summary>
@@ -410,6 +410,6 @@ public sealed class CommitLogTests : IDisposable
         using var view = _replica.View();
         var evaluation = new BatchEvaluation(view, listedDeletions: 0);
         evaluation.DeleteRange(new DeleteRangeRequest { Key = KeyRange.All.Start, RangeEnd = KeyRange.All.End }, TestContext.Current.CancellationToken);
-        return new CommitBatch(evaluation, view.State.AppliedIndex, _replica.State.Term, _replica.State.Ranges!.Version, null, []);
+        return new CommitBatch(evaluation, view.State.AppliedIndex, _replica.State.Term, [new RangeId(1)], []);
     }
 }

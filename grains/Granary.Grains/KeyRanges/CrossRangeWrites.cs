@@ -1,0 +1,134 @@
+using System.Diagnostics;
+using Google.Protobuf;
+using Granary.Mvcc.Auth;
+using Granary.Mvcc.Errors;
+using Granary.Mvcc.Limits;
+using Granary.Replication.Commits;
+using Granary.Storage.Replicas;
+
+namespace Granary.Grains.KeyRanges;
+
+/// <summary>
+/// Executes writes to any set of ranges: it latches the ranges, evaluates the writes on a state that those cannot change, commits each at one revision and
+/// releases the ranges. Only the keyspace grain uses it, on its scheduler.
+/// </summary>
+internal sealed class CrossRangeWrites
+{
+    private const int MaxReroutes = 100;
+
+    private static readonly TimeSpan UsageRetryInterval = TimeSpan.FromMilliseconds(20);
+
+    private readonly GrainId _grain;
+    private readonly long _term;
+    private readonly Replica _replica;
+    private readonly ICommitLog _log;
+    private readonly Func<RangeLatch> _newLatch;
+    private readonly KeyRangeOptions _options;
+    private readonly KeyRangeMetrics _metrics;
+    private readonly CrossRangeQueue _queue;
+
+    public CrossRangeWrites(GrainId grain, Replica replica, ICommitLog log, Func<RangeLatch> newLatch, KeyRangeOptions options, KeyRangeMetrics metrics)
+    {
+        _grain = grain;
+        _term = KeyRangeGrainKey.Term(grain.Key.ToString()!);
+        _replica = replica;
+        _log = log;
+        _newLatch = newLatch;
+        _options = options;
+        _metrics = metrics;
+        _queue = new CrossRangeQueue(options, Commit);
+    }
+
+    /// <summary>Executes a write. Returns null, and writes nothing, if the budget has no memory for its response.</summary>
+    public async Task<IMessage?> Execute(IMessage request, Caller caller, ResponseReservation? reservation, CancellationToken cancellationToken)
+    {
+        var start = Stopwatch.GetTimestamp();
+        for (var reroutes = 0; reroutes < MaxReroutes;)
+        {
+            using var write = new PendingWrite(request, caller, request.CalculateSize(), _grain, _metrics, cancellationToken, reservation);
+            using (var view = _replica.View())
+            {
+                _queue.Add(write, [.. PositionsOf([write], view).Select(view.State.Ranges!.IdAt)]);
+            }
+
+            try
+            {
+                return await write.Completion;
+            }
+            catch (BudgetExhaustedException)
+            {
+                return null;
+            }
+            catch (RangeMovedException)
+            {
+                reroutes++;
+            }
+            catch (UsagePendingException pending)
+            {
+                EtcdException.ThrowIf(Stopwatch.GetElapsedTime(start) > _options.MaxUsageWait ? pending.Error : null);
+                await Task.Delay(UsageRetryInterval, cancellationToken);
+            }
+        }
+
+        throw new EtcdException(EtcdError.Timeout);
+    }
+
+    private static HashSet<int> PositionsOf(List<PendingWrite> writes, ReplicaView view)
+    {
+        var positions = new HashSet<int>();
+        foreach (var write in writes)
+        {
+            RangesTouched.Add(write.Request, view, positions);
+        }
+
+        return positions;
+    }
+
+    private async Task Commit(List<PendingWrite> batch)
+    {
+        // The batch runs in the context of one of its requests, but its grain calls belong to none.
+        RequestContext.Clear();
+        try
+        {
+            await using var latch = _newLatch();
+            await latch.Acquire(view => PositionsOf(batch, view));
+            batch.RemoveAll(static write => !write.TryTake());
+            var committer = CommitterOf(latch);
+            while (batch.Count > 0)
+            {
+                await committer.CommitNext(batch);
+            }
+        }
+        catch (Exception exception)
+        {
+            batch.ForEach(write => write.Fail(exception));
+        }
+    }
+
+    // A large deletion is evaluated while the ranges keep running, and must still be valid once they are latched.
+    private async Task CommitLarge(PendingWrite write)
+    {
+        try
+        {
+            for (var isDone = false; !isDone;)
+            {
+                using var large = new LargeDeletion(write, _replica.View(), _options.MaxBatchChanges);
+                await large.Evaluate();
+                await using var latch = _newLatch();
+                await latch.Acquire(view => PositionsOf([write], view));
+                using (var now = _replica.View())
+                {
+                    large.CheckOverlap(now);
+                }
+
+                isDone = await CommitterOf(latch).TryCommit(large);
+            }
+        }
+        catch (Exception exception)
+        {
+            write.Fail(exception);
+        }
+    }
+
+    private BatchCommitter CommitterOf(RangeLatch latch) => new(_term, latch.Ranges, _replica, _log, _options, _metrics) { OnLarge = write => _ = CommitLarge(write) };
+}

@@ -1,0 +1,32 @@
+namespace Granary.Grains.Usage;
+
+/// <summary>A uniform random sample of a stream, of bounded size. Any thread may use it, without a lock.</summary>
+/// <remarks>An item is created only if <see cref="TryPick"/> picks it, so the others cost an increment and a random number.</remarks>
+internal sealed class Reservoir<T>(int capacity)
+    where T : class
+{
+    private T?[]? _items;
+    private long _seen;
+
+    /// <summary>The length of the stream.</summary>
+    public long Seen => Interlocked.Read(ref _seen);
+
+    /// <summary>Counts an item. If it is picked, the caller passes it to <see cref="Set"/>.</summary>
+    public bool TryPick(out int slot)
+    {
+        var seen = Interlocked.Increment(ref _seen);
+        var position = seen <= capacity ? seen - 1 : Random.Shared.NextInt64(seen);
+        slot = (int)position;
+        return position < capacity;
+    }
+
+    public void Set(int slot, T item) => Volatile.Write(ref LazyInitializer.EnsureInitialized(ref _items, () => new T?[capacity])[slot], item);
+
+    public List<T> Read() => [.. _items?.OfType<T>() ?? []];
+
+    /// <summary>Frees the items, and starts a new stream.</summary>
+    public void Clear() => (_items, _seen) = (null, 0);
+
+    /// <summary>Weighs the stream so far as if it had only the sampled items, so that later ones replace them.</summary>
+    public void Age() => Interlocked.Exchange(ref _seen, Math.Min(Seen, capacity));
+}

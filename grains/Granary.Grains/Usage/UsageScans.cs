@@ -1,0 +1,43 @@
+using Granary.Storage.Replicas;
+using Microsoft.Extensions.Hosting;
+using Microsoft.Extensions.Logging;
+
+namespace Granary.Grains.Usage;
+
+/// <summary>Runs the replica's background scans: one at start-up for its size samples, and one for each new quota.</summary>
+internal sealed partial class UsageScans(Replica replica, TimeProvider time, ILogger<UsageScans> logger) : BackgroundService
+{
+    private static readonly TimeSpan RetryInterval = TimeSpan.FromMinutes(1);
+
+    protected override async Task ExecuteAsync(CancellationToken stoppingToken) =>
+        await Task.WhenAll(Scan(replica.Sizes.Scan, "size estimates", stoppingToken), CountQuotas(stoppingToken)).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+
+    private async Task CountQuotas(CancellationToken stoppingToken)
+    {
+        while (true)
+        {
+            await replica.Quotas.WaitForUncounted(stoppingToken);
+            await Scan(replica.Quotas.Count, "quotas", stoppingToken);
+        }
+    }
+
+    private async Task Scan(Action<CancellationToken> scan, string purpose, CancellationToken stoppingToken)
+    {
+        while (true)
+        {
+            try
+            {
+                await Task.Factory.StartNew(() => scan(stoppingToken), stoppingToken, TaskCreationOptions.LongRunning, TaskScheduler.Default);
+                return;
+            }
+            catch (Exception exception) when (!stoppingToken.IsCancellationRequested)
+            {
+                LogFailed(logger, exception, purpose);
+                await Task.Delay(RetryInterval, time, stoppingToken);
+            }
+        }
+    }
+
+    [LoggerMessage(1, LogLevel.Error, "Cannot scan the store for its {Purpose}; retrying in a minute.")]
+    private static partial void LogFailed(ILogger logger, Exception exception, string purpose);
+}

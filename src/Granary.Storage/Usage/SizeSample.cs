@@ -1,0 +1,129 @@
+using System.Runtime.InteropServices;
+using Google.Protobuf;
+
+namespace Granary.Storage.Usage;
+
+/// <summary>A bounded random sample of versions, in which large ones are more likely. Not thread-safe.</summary>
+/// <remarks>
+/// This is threshold sampling. A version's priority is its weight divided by its hash, taken as a number between 0 and 1, and it is sampled if that exceeds the
+/// threshold. So the hash alone decides, and a version that is not sampled costs no lookup. A full sample doubles the threshold. A sparse one halves it for
+/// later versions, so each entry keeps the highest threshold that it has passed, which gives its probability.
+/// </remarks>
+/// <param name="capacity">The maximum number of entries.</param>
+internal sealed class SizeSample(int capacity)
+{
+    // Added to each size, so that small keys are also counted well. It is the lowest threshold, at which every version is sampled.
+    private const double BaseWeight = 256;
+
+    private const int OffersPerHalving = 4096;
+
+    private readonly Dictionary<ulong, Entry> _entries = [];
+    private double _threshold = BaseWeight;
+    private int _offers;
+
+    // The newest revision of a version that was left out, and the revision up to which versions are dropped.
+    private long _omitted = long.MinValue;
+    private long _dropped = -1;
+
+    /// <summary>Whether the sample contains every version.</summary>
+    public bool IsExact => _omitted <= _dropped;
+
+    /// <summary>The estimated bytes of all versions.</summary>
+    public double Bytes => _entries.Values.Sum(static entry => entry.Count * entry.Bytes);
+
+    /// <summary>Whether a version can be in the sample.</summary>
+    public bool MayContain(ulong hash, int bytes) => Priority(hash, bytes) > _threshold;
+
+    /// <param name="hash">Identifies the version.</param>
+    /// <param name="key">Its key.</param>
+    /// <param name="bytes">Its size.</param>
+    /// <param name="revision">The revision at which <see cref="DropUpTo"/> removes it.</param>
+    public void Offer(ulong hash, ReadOnlySpan<byte> key, int bytes, long revision)
+    {
+        if (revision <= _dropped)
+        {
+            return;
+        }
+
+        _offers++;
+        if (!MayContain(hash, bytes))
+        {
+            _omitted = Math.Max(_omitted, revision);
+            return;
+        }
+
+        _entries[hash] = new Entry(SampledVersion.Shorten(key), bytes, revision, _threshold);
+        while (_entries.Count >= capacity)
+        {
+            Thin();
+        }
+    }
+
+    public void Remove(ulong hash) => _entries.Remove(hash);
+
+    /// <summary>Removes the versions that were offered with at most this revision.</summary>
+    public void DropUpTo(long revision)
+    {
+        if (revision <= _dropped)
+        {
+            return;
+        }
+
+        _dropped = revision;
+        foreach (var (hash, entry) in _entries)
+        {
+            if (entry.Revision <= revision)
+            {
+                _entries.Remove(hash);
+            }
+        }
+    }
+
+    /// <summary>Lowers the threshold if the sample has become sparse.</summary>
+    public void Refill()
+    {
+        if (_offers >= OffersPerHalving || _entries.Count == 0)
+        {
+            _offers = 0;
+            _threshold = _entries.Count < capacity / 4 ? Math.Max(BaseWeight, _threshold / 2) : _threshold;
+        }
+    }
+
+    /// <summary>The entries whose keys start with a prefix.</summary>
+    public List<SampledVersion> Read(ReadOnlySpan<byte> prefix)
+    {
+        var versions = new List<SampledVersion>(prefix.IsEmpty ? _entries.Count : 0);
+        foreach (var entry in _entries.Values)
+        {
+            if (entry.Key.Span.StartsWith(prefix))
+            {
+                versions.Add(new SampledVersion(entry.Key, entry.Count, entry.Count * entry.Bytes));
+            }
+        }
+
+        return versions;
+    }
+
+    private static double Priority(ulong hash, int bytes) => (bytes + BaseWeight) * (1L << 53) / (long)((hash >> 11) | 1);
+
+    private void Thin()
+    {
+        _threshold *= 2;
+        foreach (var hash in _entries.Keys)
+        {
+            ref var entry = ref CollectionsMarshal.GetValueRefOrNullRef(_entries, hash);
+            entry.Threshold = Math.Max(entry.Threshold, _threshold);
+            if (!MayContain(hash, entry.Bytes))
+            {
+                _omitted = Math.Max(_omitted, entry.Revision);
+                _entries.Remove(hash);
+            }
+        }
+    }
+
+    private record struct Entry(ByteString Key, int Bytes, long Revision, double Threshold)
+    {
+        // The inverse of the probability with which it was sampled.
+        public readonly double Count => Math.Max(1, Threshold / (Bytes + BaseWeight));
+    }
+}
