@@ -79,7 +79,11 @@ public sealed class HelpTests
     [Fact]
     public async Task The_command_reference_is_the_current_help()
     {
-        string[][] commands = [[], ["serve"], ["status"], ["snapshot", "restore"], ["snapshot", "status"], ["import"], ["check"], ["completion"]];
+        string[][] commands =
+        [
+            [], ["serve"], ["status"], ["top"], ["ranges", "list"], ["ranges", "split"], ["ranges", "merge"], ["limit", "set"], ["limit", "list"], ["limit", "remove"],
+            ["snapshot", "restore"], ["snapshot", "status"], ["import"], ["check"], ["completion"],
+        ];
         var expected = "# Commands\n\n<!-- Generated from the help. To update: GRANARY_WRITE_DOCS=1 tests/run --only Server --filter-class '*HelpTests' -->\n\n"
             + "This page has the output of `--help` for each command. [Configuration](flags.md) describes the forms of values and how Granary treats each flag of etcd.\n";
         foreach (var command in commands)

@@ -12,10 +12,12 @@ public sealed class RangesTests
 {
     private static CancellationToken Stop => TestContext.Current.CancellationToken;
 
-    [Fact]
-    public async Task Random_requests_across_four_ranges_answer_as_the_model_does()
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task Random_requests_across_ranges_answer_as_the_model_does(bool withChurn)
     {
-        await using var server = await InProcessServer.Start(Stop, options => options with { InitialRangeSplits = ["a", "ab", "b"] });
+        await using var server = await Start(withChurn, "a", "ab", "b");
         var model = new ModelStore();
         await Gen.OneOf(
             RandomRequests.Write,
@@ -27,13 +29,15 @@ public sealed class RangesTests
             },
             iter: Tier.Count(quick: 1000, full: 3000),
             threads: 1);
-        Assert.Equal(0, server.Latches.Count);
+        await AssertSettled(server, withChurn);
     }
 
-    [Fact]
-    public async Task Transfers_between_keys_of_different_ranges_lose_and_make_nothing()
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task Transfers_between_keys_of_different_ranges_lose_and_make_nothing(bool withChurn)
     {
-        await using var server = await InProcessServer.Start(Stop, options => options with { InitialRangeSplits = ["b", "c"] });
+        await using var server = await (withChurn ? Start(withChurn) : Start(withChurn, "b", "c"));
         string[] accounts = ["a", "b", "c"];
         foreach (var account in accounts)
         {
@@ -54,7 +58,76 @@ public sealed class RangesTests
         await Task.WhenAll(Enumerable.Range(0, 8).Select(i => Transfers(server, accounts, new Random(seed + i), 50)));
         await done.CancelAsync();
         await reader;
-        Assert.Equal(0, server.Latches.Count);
+        await AssertSettled(server, withChurn);
+    }
+
+    [Fact]
+    public async Task Concurrent_puts_revocations_and_large_deletions_each_happen_once_during_churn()
+    {
+        await using var server = await Start(withChurn: true);
+        using var client = new Client.GranaryClient(server.Address);
+        var leases = new Lease.LeaseClient(server.Channel);
+        var puts = Enumerable.Range(0, 8).Select(async writer =>
+        {
+            for (var i = 0; i < 300; i++)
+            {
+                await client.PutAsync($"{(char)('a' + writer)}/counter", "v", cancellationToken: Stop);
+            }
+
+            Assert.Equal(300, (await client.GetAsync($"{(char)('a' + writer)}/counter", cancellationToken: Stop))!.Version);
+        });
+        await Task.WhenAll([.. puts, DeleteMany(byLease: true), DeleteMany(byLease: false)]);
+        await AssertSettled(server, withChurn: true);
+
+        async Task DeleteMany(bool byLease)
+        {
+            var lease = (await leases.LeaseGrantAsync(new LeaseGrantRequest { TTL = 600 }, cancellationToken: Stop)).ID;
+            var (start, end) = (Key($"c/{byLease}/"), Key($"c/{byLease}0"));
+            await Keyspaces.Fill(server.Kv, start.ToStringUtf8(), 3000, lease: lease);
+            await (byLease
+                ? leases.LeaseRevokeAsync(new LeaseRevokeRequest { ID = lease }, cancellationToken: Stop).ResponseAsync
+                : (Task)server.Kv.DeleteRangeAsync(new DeleteRangeRequest { Key = start, RangeEnd = end }, cancellationToken: Stop).ResponseAsync);
+            Assert.Equal(0, (await server.Kv.RangeAsync(new RangeRequest { Key = start, RangeEnd = end, CountOnly = true }, cancellationToken: Stop)).Count);
+        }
+    }
+
+    [Fact]
+    public async Task A_call_to_a_retired_range_is_passed_on()
+    {
+        await using var server = await Start(withChurn: false);
+        using var client = new Client.GranaryClient(server.Address);
+        await client.Administration.Keyspace.SplitRangeAsync("m", Stop);
+        var response = await server.Writer(range: 1).Put(new PutRequest { Key = Key("z") }, Mvcc.Auth.Caller.Server, Stop);
+        Assert.Equal(response.Header.Revision, (await client.GetAsync("z", cancellationToken: Stop))!.ModRevision);
+    }
+
+    [Fact]
+    public async Task A_large_range_splits_at_a_slash_and_only_that_boundary_is_merged_once_the_data_is_gone()
+    {
+        await using var server = await InProcessServer.Start(
+            Stop, options => options with { InitialRangeSplits = ["x"], Balancing = new() { SplitBytes = 300_000, MergeDelay = TimeSpan.FromSeconds(1) } });
+        using var client = new Client.GranaryClient(server.Address);
+        await client.PutAsync("/a/1", new byte[100_000], cancellationToken: Stop);
+        await client.PutAsync("/a/2", new byte[100_000], cancellationToken: Stop);
+        await client.PutAsync("/b/1", new byte[150_000], cancellationToken: Stop);
+        await WaitForStarts(",/b/,x");
+        await client.DeleteAsync(Client.KeyRange.All, cancellationToken: Stop);
+        await WaitForStarts(",x");
+
+        Task WaitForStarts(string starts) => Eventually.Holds(
+            $"the ranges start at {starts}",
+            async () => string.Join(',', (await client.Administration.Keyspace.ListRangesAsync(Stop)).Ranges.Select(range => range.Start.ToStringUtf8())) == starts,
+            TimeSpan.FromMinutes(2),
+            Stop);
+    }
+
+    private static Task<InProcessServer> Start(bool withChurn, params string[] splits) => InProcessServer.Start(
+        Stop, options => options with { InitialRangeSplits = splits, Balancing = new() { ChurnInterval = TimeSpan.FromMilliseconds(withChurn ? 1 : 0) } });
+
+    private static async Task AssertSettled(InProcessServer server, bool withChurn)
+    {
+        Assert.Equal(withChurn, server.Replica.State.Ranges!.Version > 1);
+        await Eventually.Holds("no latch is left", () => Task.FromResult(server.Latches.Count == 0), TimeSpan.FromMinutes(1), Stop);
     }
 
     private static async Task Transfers(InProcessServer server, string[] accounts, Random random, int count)

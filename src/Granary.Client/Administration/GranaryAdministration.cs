@@ -7,6 +7,8 @@ namespace Granary.Client;
 /// <summary>Implements the administration API on top of the client's calls.</summary>
 internal sealed class GranaryAdministration(ICalls calls) : IGranaryAdministration
 {
+    public IKeyspaceAdministration Keyspace { get; } = new KeyspaceAdministration(calls);
+
     public async Task<IReadOnlyList<Member>> ListMembersAsync(CancellationToken cancellationToken) =>
         [.. (await calls.Ask(UnaryMethods.MemberList, new MemberListRequest { Linearizable = true }, cancellationToken).ConfigureAwait(false)).Members.Select(Member.Of)];
 

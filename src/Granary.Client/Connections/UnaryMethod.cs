@@ -8,13 +8,14 @@ namespace Granary.Client.Connections;
 /// <param name="Name">The service and the method, such as <c>KV/Range</c>.</param>
 /// <param name="Kind">Whether a call without a response may be retried.</param>
 /// <param name="Parser">Parses the response.</param>
-internal sealed record UnaryMethod<TRequest, TResponse>(string Name, CallKind Kind, MessageParser<TResponse> Parser)
+/// <param name="Package">The protobuf package of the service.</param>
+internal sealed record UnaryMethod<TRequest, TResponse>(string Name, CallKind Kind, MessageParser<TResponse> Parser, string Package = "etcdserverpb")
     where TRequest : IMessage
     where TResponse : IMessage<TResponse>
 {
     public Method<OutgoingRequest, TResponse> Grpc { get; } = new(
         MethodType.Unary,
-        $"etcdserverpb.{Name.Split('/')[0]}",
+        $"{Package}.{Name.Split('/')[0]}",
         Name.Split('/')[1],
         OutgoingRequest.Marshaller,
         Marshallers.Create<TResponse>(static (_, _) => throw new NotSupportedException(), context => Parser.ParseFrom(context.PayloadAsReadOnlySequence())));

@@ -57,7 +57,12 @@ internal static class CommandLine
         var help = new Command("help", "Show the flags of a command.");
         help.SetAction(static _ => Parse(["--help"]).Invoke());
 
-        foreach (var command in (Command[])[serve, StatusCommand.Create(), SnapshotCommand.Create(), ImportCommand.Create(), CheckCommand.Create(), CompletionCommand.Create(), version, help])
+        Command[] commands =
+        [
+            serve, StatusCommand.Create(), TopCommand.Create(), RangesCommand.Create(), LimitCommand.Create(), SnapshotCommand.Create(), ImportCommand.Create(),
+            CheckCommand.Create(), CompletionCommand.Create(), version, help,
+        ];
+        foreach (var command in commands)
         {
             root.Subcommands.Add(command);
         }

@@ -20,6 +20,9 @@ internal sealed class HelpScreens(HelpAction standard) : SynchronousCommandLineA
         Commands:
           serve       Run a server (the default)
           status      Show the health of a running server
+          top         Show size and load by prefix
+          ranges      List, split and merge key ranges
+          limit       Set quotas of prefixes and request rates of users
           snapshot    Restore or inspect a snapshot file
           import      Copy the data of a running etcd
           check       Verify a data directory offline
@@ -32,10 +35,7 @@ internal sealed class HelpScreens(HelpAction standard) : SynchronousCommandLineA
           granary snapshot restore backup.db --data-dir data   Restore a snapshot
           granary status --endpoints node1:2379,node2:2379     Check two servers
 
-        Common server flags:
-          --data-dir DIR, --config-file FILE, --engine embedded|postgres|memory,
-          --listen-client-urls URL, --advertise-client-urls URL, --log-level LEVEL
-
+        Common server flags: --data-dir, --config-file, --engine, --listen-client-urls
         Read and write keys with etcdctl or any other etcd client.
         """;
 

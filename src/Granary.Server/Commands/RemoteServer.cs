@@ -23,7 +23,7 @@ internal sealed class RemoteServer : IDisposable
 
     /// <summary>Creates the client, which connects on the first call.</summary>
     /// <exception cref="SettingsException">The endpoint, the user or a certificate is invalid.</exception>
-    public static RemoteServer Open(EndpointOptions options)
+    public static RemoteServer Open(EndpointOptions options, TimeSpan? callTimeout = null)
     {
         var address = options.Endpoint.Contains("://", StringComparison.Ordinal) ? options.Endpoint : "http://" + options.Endpoint;
         if (!Uri.TryCreate(address, UriKind.Absolute, out var uri) || uri.Scheme is not ("http" or "https"))
@@ -36,7 +36,7 @@ internal sealed class RemoteServer : IDisposable
             Endpoints = { address },
             Tls = uri.Scheme == "https" ? Tls(options, address) : null,
             FailsFast = true,
-            CallTimeout = CallTimeout,
+            CallTimeout = callTimeout ?? CallTimeout,
             ConnectTimeout = ConnectTimeout,
             KeepAlivePingDelay = TimeSpan.FromSeconds(30),
             KeepAlivePingTimeout = TimeSpan.FromSeconds(20),

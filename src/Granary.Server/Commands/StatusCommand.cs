@@ -2,79 +2,40 @@ using System.CommandLine;
 using Google.Protobuf;
 using Granary.Client;
 using Granary.Client.Connections;
-using Granary.Hosting.Configuration;
 using Granary.Mvcc.Errors;
 using Granary.Protos;
 using Grpc.Core;
 using Grpc.Health.V1;
-using Spectre.Console;
 
 namespace Granary.Server.Commands;
 
 /// <summary><c>granary status</c>: reports the health of running servers, in a table for people and as an exit code for scripts.</summary>
 internal static class StatusCommand
 {
-    private const string DefaultEndpoint = "localhost:2379";
-    private const int RedirectedWidth = 200;
-
     // For each endpoint. Container runtimes wait about this long for a health check.
     private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(5);
 
     public static Command Create()
     {
-        var endpoints = new Option<string>("--endpoints", "--endpoint")
-        {
-            Description = $"Servers to check, comma-separated, each HOST:PORT or a URL. [default: ETCDCTL_ENDPOINTS, or {DefaultEndpoint}] "
-                + "With ETCDCTL_ENDPOINTS, the credentials default to ETCDCTL_USER, ETCDCTL_PASSWORD, ETCDCTL_CACERT, ETCDCTL_CERT and ETCDCTL_KEY.",
-            HelpName = "ENDPOINT,...",
-        };
+        var servers = new ServerArguments("Servers to check");
         var json = new Option<bool>("--json") { Description = "Print one line of JSON for each endpoint." };
-        var credentials = new CredentialArguments("the server");
         var command = new Command("status", "Show the health of running servers. The exit code is 0 if each can read and write and has no alarm, and 1 otherwise.")
         {
-            endpoints, json,
+            json,
         };
-        credentials.AddTo(command);
+        servers.AddTo(command);
         command.SetAction((parsed, cancellationToken) => CommandErrors.Run(async () =>
         {
-            var given = parsed.GetValue(endpoints);
-            var inherited = given is null ? Etcdctl("ENDPOINTS") : null;
-            var targets = (given ?? inherited ?? DefaultEndpoint).Split(',', StringSplitOptions.RemoveEmptyEntries | StringSplitOptions.TrimEntries);
-            if (targets.Length == 0)
-            {
-                throw new SettingsException("the list of endpoints is empty: write HOST:PORT, http://HOST:PORT or https://HOST:PORT");
-            }
-
+            var targets = servers.Read(parsed);
             var exitCode = 0;
             foreach (var target in targets)
             {
-                // etcdctl's credentials belong to etcdctl's cluster, and are not sent to endpoints on the command line.
-                var options = inherited is null ? credentials.Read(parsed, target) : WithEtcdctlCredentials(credentials.Read(parsed, target));
-                exitCode = Math.Max(exitCode, await Report(options, parsed.GetValue(json), listMembers: targets.Length == 1, cancellationToken));
+                exitCode = Math.Max(exitCode, await Report(target, parsed.GetValue(json), listMembers: targets.Count == 1, cancellationToken));
             }
 
             return exitCode;
         }, cancellationToken));
         return command;
-    }
-
-    private static string? Etcdctl(string setting) => Environment.GetEnvironmentVariable($"ETCDCTL_{setting}") is { Length: > 0 } value ? value : null;
-
-    private static EndpointOptions WithEtcdctlCredentials(EndpointOptions options)
-    {
-        // For a user without a password, etcdctl would prompt. This command continues without a user.
-        var user = Etcdctl("USER") is { } name && Etcdctl("PASSWORD") is { } password ? $"{name}:{password}" : Etcdctl("USER");
-        var inherited = options with
-        {
-            User = options.User ?? (user?.Contains(':', StringComparison.Ordinal) is true ? user : null),
-            AuthorityFile = options.AuthorityFile ?? Etcdctl("CACERT"),
-            CertificateFile = options.CertificateFile ?? Etcdctl("CERT"),
-            KeyFile = options.KeyFile ?? Etcdctl("KEY"),
-        };
-
-        // For etcdctl, a certificate implies TLS at an endpoint without a scheme.
-        var impliesTls = (inherited.AuthorityFile ?? inherited.CertificateFile) is not null && !options.Endpoint.Contains("://", StringComparison.Ordinal);
-        return impliesTls ? inherited with { Endpoint = $"https://{options.Endpoint}" } : inherited;
     }
 
     private static async Task<int> Report(EndpointOptions options, bool asJson, bool listMembers, CancellationToken cancellationToken)
@@ -95,16 +56,10 @@ internal static class StatusCommand
             }
             else
             {
-                if (Console.IsOutputRedirected)
-                {
-                    // Keeps each member on one line, for scripts.
-                    AnsiConsole.Profile.Width = RedirectedWidth;
-                }
-
-                AnsiConsole.Write(report.ToTable());
+                Reports.Print(report.ToTable());
                 if (listMembers && await MembersStatus.Of(server, url => ForMember(options, url), timeout.Token) is { } members)
                 {
-                    AnsiConsole.Write(members);
+                    Reports.Print(members);
                 }
             }
 

@@ -1,0 +1,98 @@
+using System.CommandLine;
+using Granary.Client;
+using Granary.Hosting.Configuration;
+using Grpc.Core;
+
+namespace Granary.Server.Commands;
+
+/// <summary>The options that select running servers and authenticate to them, with etcdctl's environment variables as defaults.</summary>
+/// <param name="purpose">How the help describes the endpoints.</param>
+internal sealed class ServerArguments(string purpose = "Members of the cluster, of which the first that is reachable is used")
+{
+    private const string DefaultEndpoint = "localhost:2379";
+
+    private static readonly TimeSpan CallTimeout = TimeSpan.FromSeconds(30);
+
+    private readonly CredentialArguments _credentials = new("the server");
+
+    private readonly Option<string> _endpoints = new("--endpoints", "--endpoint")
+    {
+        Description = $"{purpose}, comma-separated, each HOST:PORT or a URL. [default: ETCDCTL_ENDPOINTS, or {DefaultEndpoint}] "
+            + "With ETCDCTL_ENDPOINTS, the credentials default to ETCDCTL_USER, ETCDCTL_PASSWORD, ETCDCTL_CACERT, ETCDCTL_CERT and ETCDCTL_KEY.",
+        HelpName = "ENDPOINT,...",
+    };
+
+    /// <summary>Makes a command run against one cluster through Granary's own service.</summary>
+    public static Command WithAction(Command command, Func<ParseResult, IKeyspaceAdministration, CancellationToken, Task> run)
+    {
+        var servers = new ServerArguments();
+        servers.AddTo(command);
+        command.SetAction((parsed, cancellationToken) => CommandErrors.Run(() => servers.Run(parsed, run, cancellationToken), cancellationToken));
+        return command;
+    }
+
+    public void AddTo(Command command)
+    {
+        command.Options.Add(_endpoints);
+        _credentials.AddTo(command);
+    }
+
+    /// <exception cref="SettingsException">There is no endpoint.</exception>
+    public IReadOnlyList<EndpointOptions> Read(ParseResult parsed)
+    {
+        var given = parsed.GetValue(_endpoints);
+        var inherited = given is null ? Etcdctl("ENDPOINTS") : null;
+        var targets = (given ?? inherited ?? DefaultEndpoint).Split(',', StringSplitOptions.RemoveEmptyEntries | StringSplitOptions.TrimEntries);
+
+        // etcdctl's credentials belong to etcdctl's cluster, and are not sent to endpoints on the command line.
+        return targets.Length == 0
+            ? throw new SettingsException("the list of endpoints is empty: write HOST:PORT, http://HOST:PORT or https://HOST:PORT")
+            : [.. targets.Select(target => _credentials.Read(parsed, target)).Select(options => inherited is null ? options : WithEtcdctlCredentials(options))];
+    }
+
+    private static string? Etcdctl(string setting) => Environment.GetEnvironmentVariable($"ETCDCTL_{setting}") is { Length: > 0 } value ? value : null;
+
+    private static EndpointOptions WithEtcdctlCredentials(EndpointOptions options)
+    {
+        // For a user without a password, etcdctl would prompt. This command continues without a user.
+        var user = Etcdctl("USER") is { } name && Etcdctl("PASSWORD") is { } password ? $"{name}:{password}" : Etcdctl("USER");
+        var inherited = options with
+        {
+            User = options.User ?? (user?.Contains(':', StringComparison.Ordinal) is true ? user : null),
+            AuthorityFile = options.AuthorityFile ?? Etcdctl("CACERT"),
+            CertificateFile = options.CertificateFile ?? Etcdctl("CERT"),
+            KeyFile = options.KeyFile ?? Etcdctl("KEY"),
+        };
+
+        // For etcdctl, a certificate implies TLS at an endpoint without a scheme.
+        var impliesTls = (inherited.AuthorityFile ?? inherited.CertificateFile) is not null && !options.Endpoint.Contains("://", StringComparison.Ordinal);
+        return impliesTls ? inherited with { Endpoint = $"https://{options.Endpoint}" } : inherited;
+    }
+
+    private async Task<int> Run(ParseResult parsed, Func<ParseResult, IKeyspaceAdministration, CancellationToken, Task> run, CancellationToken cancellationToken)
+    {
+        var targets = Read(parsed);
+        for (var i = 0; ; i++)
+        {
+            using var server = RemoteServer.Open(targets[i], CallTimeout);
+            try
+            {
+                await run(parsed, new KeyspaceAdministration(server.Calls), cancellationToken);
+                return 0;
+            }
+            catch (GranaryException exception) when (exception is { StatusCode: StatusCode.Unavailable, MayHaveHappened: false } && i + 1 < targets.Count)
+            {
+                await Console.Error.WriteLineAsync($"granary: skipping {server.Address}: {ConnectionFailure.Of(exception)}");
+            }
+            catch (GranaryException exception) when (exception.StatusCode == StatusCode.Unimplemented)
+            {
+                throw new SettingsException($"{server.Address} is etcd or an earlier release of Granary, and does not support this command");
+            }
+            catch (GranaryException exception) when (exception.Message.StartsWith("granary: ", StringComparison.Ordinal))
+            {
+                await Console.Error.WriteLineAsync(exception.Message);
+                return 1;
+            }
+        }
+    }
+}
