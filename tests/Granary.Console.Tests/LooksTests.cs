@@ -9,7 +9,7 @@ public sealed class LooksTests(Browser browser) : ConsoleTest(browser)
     private static readonly (string View, string Shown)[] Views =
     [
         ("#/keys", "app/"), ("#/keys?prefix=app/&key=app/color", "blue"), ("#/live?prefix=app/", "watching"), ("#/leases", "Granted"), ("#/locks?name=app", "since revision"),
-        ("#/cluster", "Applied index"), ("#/charts", "p99"), ("#/access", "Roles"),
+        ("#/cluster", "Applied index"), ("#/charts", "p99"), ("#/access", "Roles"), ("#/usage", "Bounds"),
     ];
 
     [Theory]

@@ -7,7 +7,7 @@ public sealed class ReadOnlyTests(Browser browser) : ConsoleTest(browser)
     private protected override string[] Flags => ["--engine", "memory", "--console-read-only"];
 
     private static readonly (string View, string Shown)[] Views =
-        [("#/keys?key=k", "Modified at"), ("#/leases", "Granted"), ("#/cluster", "Applied index"), ("#/access", "There are no users.")];
+        [("#/keys?key=k", "Modified at"), ("#/leases", "Granted"), ("#/cluster", "Applied index"), ("#/access", "There are no users."), ("#/usage", "all keys")];
 
     [Fact]
     public async Task Nothing_that_writes_is_offered()

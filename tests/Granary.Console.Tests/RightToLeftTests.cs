@@ -10,7 +10,7 @@ public sealed class RightToLeftTests(Browser browser) : ConsoleTest(browser)
     private static readonly (string View, string Shown)[] Views =
     [
         ("#/keys", "مفاتيح"), ($"#/keys?prefix=app/&key={Mixed}", "أزرق"), ("#/live?from=1", Mixed), ("#/leases", "Granted"),
-        ("#/locks?name=قفل", "من ينتظر"), ("#/cluster", "reads/s"), ("#/charts", "p99"), ("#/access", "Roles"),
+        ("#/locks?name=قفل", "من ينتظر"), ("#/cluster", "Applied index"), ("#/charts", "p99"), ("#/access", "Roles"), ("#/usage", "Bounds"),
     ];
 
     [Fact]

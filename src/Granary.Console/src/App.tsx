@@ -13,6 +13,7 @@ import { announce, Announcer } from './ui/Announcer';
 import { HelpDialog } from './ui/HelpDialog';
 import { go, link, route, views, type View } from './ui/route';
 import { useStore } from './ui/store';
+import { UsageView } from './usage/UsageView';
 
 interface Shown {
   title: string;
@@ -27,6 +28,7 @@ const shown: Record<View, Shown> = {
   cluster: { title: 'Cluster', component: ClusterView },
   charts: { title: 'Charts', component: ChartsView },
   access: { title: 'Access', component: AccessView },
+  usage: { title: 'Usage', component: UsageView },
 };
 
 export function App() {

@@ -1,5 +1,4 @@
 import { call } from '../api/client';
-import type { Base64 } from '../api/types';
 import { usePolled, type Polled } from '../ui/load';
 
 export type SeriesName =
@@ -14,15 +13,6 @@ export interface History {
   intervalMilliseconds: number;
   times: readonly number[];
   series: Record<SeriesName, Series>;
-  /** Those of the newest sample, in key order. */
-  ranges: readonly RangeLoad[];
-}
-
-export interface RangeLoad {
-  start: Base64;
-  /** Per second. */
-  reads: number | null;
-  writes: number | null;
 }
 
 export const minute = 60_000;
@@ -54,7 +44,3 @@ export const useHistory = (): Polled<History> =>
     const come = await historyOf(before ? lastTime(before) : 0, signal);
     return before ? joined(before, come) : come;
   }, sampleInterval);
-
-/** What each range of the keyspace takes now. */
-export const useRanges = (): Polled<readonly RangeLoad[]> =>
-  usePolled(async (_, signal) => (await historyOf(Number.MAX_SAFE_INTEGER, signal)).ranges, sampleInterval);

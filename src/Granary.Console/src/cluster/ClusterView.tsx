@@ -9,7 +9,6 @@ import { PageHead } from '../ui/PageHead';
 import { perform } from '../ui/perform';
 import { link } from '../ui/route';
 import { useStore } from '../ui/store';
-import { Ranges } from './Ranges';
 import { Upkeep } from './Upkeep';
 
 interface Cluster {
@@ -52,7 +51,6 @@ export function ClusterView() {
           <Alarms alarms={value.alarms} onDisarmed={reload} />
           <Members members={value.members} status={value.status} onMoved={reload} />
           <ThisServer status={value.status} />
-          <Ranges />
           <Upkeep revision={value.status.header.revision} onDone={reload} />
         </>
       )}
