@@ -28,6 +28,7 @@ internal static class BenchCommand
         CompareCommand.CreateSecurity(),
         CompareCommand.CreateFailover(),
         CompareCommand.CreateCluster(),
+        CompareCommand.CreateTenants(),
         CompareCommand.CreateLateness(),
         CompareCommand.CreateBudget(),
         CompareCommand.CreateClient(),

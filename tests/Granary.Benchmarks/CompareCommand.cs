@@ -130,6 +130,10 @@ internal static class CompareCommand
             new ClusterComparison(Options(quick, parsed.GetValue(rounds)), parsed.GetValue(engine), parsed.GetValue(join) ?? (quick ? 100_000 : 1_000_000), report).Run(cancellationToken));
     }
 
+    public static Command CreateTenants() =>
+        MeasuringCommand.Create("tenants", "Measure what key ranges and rate limits isolate, and what ranges cost.", [], (parsed, quick, report, cancellationToken) =>
+            new TenantComparison(TimeSpan.FromSeconds(quick ? 4 : 15), report).Run(cancellationToken));
+
     public static Command CreateBudget() =>
         MeasuringCommand.Create("budget", "Measure Granary's CPU time per request, by layer. It needs Linux perf.", [], (parsed, quick, report, cancellationToken) =>
         {

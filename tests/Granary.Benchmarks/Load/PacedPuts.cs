@@ -13,16 +13,17 @@ internal static class PacedPuts
 
     private static readonly ByteString Value = ByteString.CopyFrom(new byte[256]);
 
-    public static Task<Percentiles> Run(Uri endpoint, int perSecond, TimeSpan duration, CancellationToken cancellationToken) =>
-        RunWhile(endpoint, perSecond, elapsed => elapsed < duration, cancellationToken);
+    public static Task<Percentiles> Run(Uri endpoint, int perSecond, TimeSpan duration, CancellationToken cancellationToken, string? token = null) =>
+        RunWhile(endpoint, perSecond, elapsed => elapsed < duration, cancellationToken, token);
 
     /// <param name="endpoint">The server.</param>
     /// <param name="perSecond">Puts per second.</param>
     /// <param name="goesOn">Called periodically with the elapsed time. Returns whether to continue.</param>
     /// <param name="cancellationToken">A token that cancels the operation.</param>
-    public static async Task<Percentiles> RunWhile(Uri endpoint, int perSecond, Func<TimeSpan, bool> goesOn, CancellationToken cancellationToken)
+    /// <param name="token">The user's auth token, or null.</param>
+    public static async Task<Percentiles> RunWhile(Uri endpoint, int perSecond, Func<TimeSpan, bool> goesOn, CancellationToken cancellationToken, string? token = null)
     {
-        var connections = Connection.Open(endpoint, Connections);
+        var connections = Connection.Open(endpoint, Connections, token is null ? null : new Credentials(Token: token));
         var latencies = new LongConcurrentHistogram(1, 60_000_000, 3);
         var running = new List<Task>();
         var begin = Stopwatch.GetTimestamp();
