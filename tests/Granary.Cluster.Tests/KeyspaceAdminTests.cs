@@ -13,11 +13,15 @@ public sealed class KeyspaceAdminTests
     [Fact]
     public async Task Ranges_and_limits_survive_a_kill_and_limits_survive_a_snapshot()
     {
-        await using var server = await Server.Start(Product.Granary, Stop);
+        await using var server = Server.NotStarted(Product.Granary);
+        var audit = Path.Combine(server.Home, "audit.log");
+        server.Flags.Add($"--audit-log={audit}");
+        await server.StartAgain(Stop);
         await Tool.Etcdctl(server, Stop, "put", "a/[red]1", "v");
         await Run(server, "ranges", "split", @"m\xff");
         await Run(server, "limit", "set", "--prefix", "a/", "--max-keys", "1", "--max-bytes", "1MB");
         await server.Kill(Stop);
+        Assert.Matches(@"RangeSplit.*\n.*LimitSet.*""prefix"":""a/""", await File.ReadAllTextAsync(audit, Stop));
         await server.StartAgain(Stop);
         Assert.Matches(@"m\\xff .*pinned", await Run(server, "ranges", "list"));
         Assert.Matches(@"a/ .* 1 .* 9 B", await Run(server, "top"));

@@ -67,6 +67,26 @@ public sealed class CommitLogTests : IDisposable
         Assert.Equal(2, _replica.State.Revision);
     }
 
+    [Fact]
+    public async Task Range_changes_and_limits_need_cluster_version_2_and_move_the_store_to_format_6()
+    {
+        var version = 1;
+        using var log = CommitLog.Open(new MemoryRecordLog(), _replica, new CommitLogOptions { ClusterVersion = () => Volatile.Read(ref version) }, NullLogger.Instance);
+        LogRecord[] records =
+        [
+            new RangeChangeRecord(new RangeChange(ByteString.CopyFromUtf8("m"), IsSplit: true, IsAutomatic: true)),
+            new LimitRecord(new Protos.Admin.Limit { Prefix = ByteString.Empty, MaxKeys = 1 }),
+        ];
+        await Assert.AllAsync(records, async record => Assert.Equal(EtcdError.NotCapable, (await Assert.ThrowsAsync<EtcdException>(() => log.Administer(record, Caller.Server))).Error));
+        Assert.Equal(5, _replica.State.Format);
+
+        Volatile.Write(ref version, 2);
+        await Assert.AllAsync(records, record => log.Administer(record, Caller.Server));
+        using var snapshot = _replica.Store.Snapshot();
+        var stored = Storage.Snapshots.ReplicaCopy.StateOf(snapshot);
+        Assert.Equal((6, true, 1), (stored.Format, stored.Ranges!.IsAutomaticAt(1), stored.Limits.Count));
+    }
+
     // Otherwise a read here, which uses the locally visible state, could be older than one that has already completed on a follower.
     [Fact]
     public async Task What_is_durable_is_shown_to_others_as_soon_as_it_can_be_seen_here_and_no_sooner()
