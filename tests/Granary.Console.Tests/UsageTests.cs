@@ -35,5 +35,5 @@ public sealed class UsageTests(Browser browser) : ConsoleTest(browser)
         await Assertions.Expect(Rows(page, "List of ranges")).ToContainTextAsync(["all keys"]);
     }
 
-    private static ILocator Rows(IPage page, string table) => page.GetByRole(AriaRole.Group, new PageGetByRoleOptions { Name = table }).Locator("tbody tr");
+    private static ILocator Rows(IPage page, string table) => page.GetByRole(AriaRole.Table, new PageGetByRoleOptions { Name = table }).Locator("tbody tr");
 }

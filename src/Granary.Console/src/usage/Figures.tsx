@@ -13,8 +13,9 @@ interface FiguresProps {
 
 export function Figures({ label, texts, figures, hasActions, children }: FiguresProps) {
   return (
-    <div class="scrolled" tabIndex={0} role="group" aria-label={label}>
-      <table>
+    // oxlint-disable-next-line jsx-a11y/no-noninteractive-tabindex -- The keyboard can scroll a wide table only if its container takes the focus.
+    <div class="scrolled" tabIndex={0}>
+      <table aria-label={label}>
         <thead>
           <tr>
             {[...texts, ...figures].map((head, index) => (
