@@ -90,7 +90,7 @@ internal sealed class History
         {
             var attached = Model.PairsAt(Model.Revision).Where(pair => pair.Lease == lease).Select(pair => pair.Key).ToList();
             Assert.Equal(attached, view.AttachedKeys(lease));
-            Assert.Equal((attached.Count, attached.Count > 0), (view.CountAttached(lease, TestContext.Current.CancellationToken).Count, view.HasAttached(lease, KeyRange.All)));
+            Assert.Equal(attached.Count, view.CountAttached(lease, TestContext.Current.CancellationToken).Count);
         }
 
         for (var revision = Math.Max(Model.CompactedRevision, 1); revision <= Model.Revision; revision++)

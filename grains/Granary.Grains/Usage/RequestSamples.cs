@@ -22,7 +22,9 @@ public sealed class RequestSamples
         var second = Volatile.Read(ref slot);
         if (second is null || second.Number < number)
         {
-            Interlocked.CompareExchange(ref slot, new Second(number, new Reservoir<RequestSample>(SamplesPerSecond)), second);
+            // The previous second predicts the number of requests in this one.
+            var expected = _seconds[(number + WindowSeconds - 1) % WindowSeconds] is { } previous && previous.Number == number - 1 ? previous.Requests.Seen : 0;
+            Interlocked.CompareExchange(ref slot, new Second(number, new Reservoir<RequestSample>(SamplesPerSecond, stride: expected / SamplesPerSecond)), second);
             second = slot;
         }
 
@@ -45,7 +47,7 @@ public sealed class RequestSamples
             {
                 var requests = second.Requests.Read();
                 var seen = second.Requests.Seen;
-                isEstimate |= seen > SamplesPerSecond || requests.Exists(static request => request.KeyCount > 1);
+                isEstimate |= seen > requests.Count || requests.Exists(static request => request.KeyCount > 1);
                 all.AddRange(requests.Select(request => request with { Rate = seen / window / requests.Count }));
             }
         }

@@ -1,6 +1,7 @@
 using Google.Protobuf;
 using Granary.Api.Calls;
 using Granary.Api.Identity;
+using Granary.Api.Services;
 using Granary.Grains.Usage;
 using Granary.Mvcc.Keys;
 using Granary.Protos.Concurrency;
@@ -25,11 +26,10 @@ internal sealed class CallSampling(RequestSamples samples, Callers callers)
         return new RequestSample(keys.Count == 0 ? null : SampledVersion.Shorten(picked.Start.Span), isWrite, keys.Count, user, address);
     }
 
-    // The keys of a lock's or an election's contenders start with its name and a slash.
     private static ByteString? ContenderKey(IMessage? request) => request switch
     {
-        LockRequest @lock => ByteString.CopyFrom([.. @lock.Name.Span, (byte)'/']),
-        CampaignRequest campaign => ByteString.CopyFrom([.. campaign.Name.Span, (byte)'/']),
+        LockRequest @lock => ContenderQueue.Prefix(@lock.Name),
+        CampaignRequest campaign => ContenderQueue.Prefix(campaign.Name),
         UnlockRequest unlock => unlock.Key,
         ProclaimRequest proclaim => proclaim.Leader?.Key,
         ResignRequest resign => resign.Leader?.Key,

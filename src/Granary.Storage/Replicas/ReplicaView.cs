@@ -81,31 +81,6 @@ public sealed class ReplicaView : IKeyspaceView, IDisposable
         }
     }
 
-    /// <summary>Whether any key in a range is attached to a lease.</summary>
-    public bool HasAttached(long lease, KeyRange keys)
-    {
-        var start = new ByteWriter();
-        LeaseKey.Write(start, lease, keys.Start.Span);
-        byte[]? end = LeaseKey.Behind(lease);
-        if (keys.ExclusiveEnd() is { } exclusive)
-        {
-            var bound = new ByteWriter();
-            LeaseKey.Write(bound, lease, exclusive.Span);
-            end = bound.Written.ToArray();
-        }
-
-        using var cursor = _snapshot.Scan(Family.LeaseKeys, start.Written, end);
-        while (cursor.MoveNext())
-        {
-            if (IsAttached(cursor.Key))
-            {
-                return true;
-            }
-        }
-
-        return false;
-    }
-
     public IReadOnlyList<ByteString> AttachedKeys(long lease, int max = int.MaxValue) => [.. Attached(lease, CancellationToken.None).Take(max)];
 
     /// <summary>The keys attached to a lease, in key order.</summary>

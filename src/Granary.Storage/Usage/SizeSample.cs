@@ -38,6 +38,7 @@ internal sealed class SizeSample(int capacity)
     /// <param name="key">Its key.</param>
     /// <param name="bytes">Its size.</param>
     /// <param name="revision">The revision at which <see cref="DropUpTo"/> removes it.</param>
+    /// <remarks>It replaces a sampled version with the same hash and reuses its key. A new copy for every overwrite would survive garbage collections and lengthen them.</remarks>
     public void Offer(ulong hash, ReadOnlySpan<byte> key, int bytes, long revision)
     {
         if (revision <= _dropped)
@@ -52,7 +53,13 @@ internal sealed class SizeSample(int capacity)
             return;
         }
 
-        _entries[hash] = new Entry(SampledVersion.Shorten(key), bytes, revision, _threshold);
+        ref var entry = ref CollectionsMarshal.GetValueRefOrAddDefault(_entries, hash, out var exists);
+        if (!exists)
+        {
+            entry.Key = SampledVersion.Shorten(key);
+        }
+
+        (entry.Bytes, entry.Revision, entry.Threshold) = (bytes, revision, _threshold);
         while (_entries.Count >= capacity)
         {
             Thin();

@@ -124,8 +124,11 @@ public sealed class StoreSizes
             _history.Offer(KeyComparer.LongHashOf(key, change.ModRevisionBefore), key, change.BytesBefore, change.Revision);
             if (_live.MayContain(hash, change.BytesBefore))
             {
-                _live.Remove(hash);
                 _changedKeys?.Add(hash);
+                if (change.BytesAfter == 0 || !_live.MayContain(hash, change.BytesAfter))
+                {
+                    _live.Remove(hash);
+                }
             }
         }
 
