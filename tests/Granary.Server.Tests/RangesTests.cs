@@ -1,9 +1,13 @@
+using System.Diagnostics;
 using CsCheck;
 using Google.Protobuf;
+using Granary.Grains.Balancing;
+using Granary.Grains.KeyRanges;
 using Granary.Model;
 using Granary.Protos;
 using Granary.Testing;
 using Grpc.Core;
+using Microsoft.Extensions.Time.Testing;
 
 namespace Granary.Server.Tests;
 
@@ -119,6 +123,64 @@ public sealed class RangesTests
             async () => string.Join(',', (await client.Administration.Keyspace.ListRangesAsync(Stop)).Ranges.Select(range => range.Start.ToStringUtf8())) == starts,
             TimeSpan.FromMinutes(2),
             Stop);
+    }
+
+    [Fact]
+    [Trait(Tier.Name, Tier.Full)]
+    public async Task Expensive_txns_get_a_range_of_their_own_and_the_list_shows_each_ranges_requests()
+    {
+        await using var server = await Start(withChurn: false);
+        using var client = new Client.GranaryClient(server.Address);
+        await Keyspaces.Fill(server.Kv, "heavy/data/", 300);
+        var compare = new Compare { Key = Key("heavy/data/"), RangeEnd = Key("heavy/data0"), Target = Compare.Types.CompareTarget.Version, Result = Compare.Types.CompareResult.Greater, Version = 0 };
+        var expensive = new TxnRequest { Compare = { Enumerable.Repeat(compare, 100) }, Success = { new RequestOp { RequestPut = new PutRequest { Key = Key("heavy/result") } } } };
+        using var done = new CancellationTokenSource();
+        var load = Task.WhenAll(Enumerable.Range(0, 12).Select(async client =>
+        {
+            while (!done.IsCancellationRequested)
+            {
+                await (client < 8 ? server.Kv.TxnAsync(expensive, cancellationToken: Stop).ResponseAsync : (Task)server.Kv.PutAsync(new PutRequest { Key = Key("light/1") }, cancellationToken: Stop).ResponseAsync);
+            }
+        }));
+        await Eventually.Holds(
+            "both ranges have writes",
+            async () => await client.Administration.Keyspace.ListRangesAsync(Stop) is { Ranges: [{ Keys: 301, WritesPerSecond: > 0 }, { Keys: 1, WritesPerSecond: > 0, ReadsPerSecond: 0, Pinned: false }] },
+            TimeSpan.FromMinutes(2),
+            Stop);
+        await done.CancelAsync();
+        await load;
+    }
+
+    [Fact]
+    public void A_latch_is_either_pinned_or_expired()
+    {
+        var time = new FakeTimeProvider();
+        var latches = new LatchTable(time);
+        var (pinned, expired) = (latches.Open(TimeSpan.FromSeconds(1)), latches.Open(TimeSpan.FromSeconds(1)));
+        Assert.False(latches.TryExpire(expired));
+        time.Advance(TimeSpan.FromSeconds(2));
+
+        Assert.Equal((true, false), (latches.TryPin(pinned), latches.TryExpire(pinned)));
+        Assert.Equal((true, false, true), (latches.TryExpire(expired), latches.TryPin(expired), latches.TryExpire(expired)));
+    }
+
+    [Theory]
+    [InlineData(2, null)]
+    [InlineData(4, "b/")]
+    public async Task A_range_that_is_busy_with_puts_is_halved_only_if_a_cpu_is_spare(int cpus, string? boundary)
+    {
+        await using var server = await Start(withChurn: false);
+        var (planner, activity) = (new RangePlanner(new BalancingOptions { Cpus = cpus }, server.Replica.Sizes), new RangeActivity());
+        var changes = Enumerable.Range(0, 4).Select(_ =>
+        {
+            for (var i = 0; i < 1000; i++)
+            {
+                activity.Record(new PutRequest { Key = Key($"{"ab"[i % 2]}/{i}") }, Stopwatch.Frequency / 1000, Stopwatch.GetTimestamp());
+            }
+
+            return planner.Next(server.Replica.State.Ranges!, _ => activity, TimeSpan.FromSeconds(1))?.Change.Key.ToStringUtf8();
+        });
+        Assert.Equal([null, null, boundary, boundary], changes.ToArray());
     }
 
     private static Task<InProcessServer> Start(bool withChurn, params string[] splits) => InProcessServer.Start(

@@ -78,6 +78,39 @@ public sealed class UsageTests
         Assert.Empty(await ann.Administration.Keyspace.ListLimitsAsync(Stop));
     }
 
+    [Fact]
+    public async Task Overwrites_that_change_a_values_size_keep_the_estimates_close()
+    {
+        await using var server = await Start();
+        foreach (var bytes in (int[])[400, 10, 200])
+        {
+            foreach (var part in Enumerable.Range(100_000, 40_000).Chunk(128))
+            {
+                var puts = part.Select(number => new RequestOp { RequestPut = new PutRequest { Key = ByteString.CopyFromUtf8($"{number}"), Value = ByteString.CopyFrom(new byte[bytes]) } });
+                await server.Kv.TxnAsync(new TxnRequest { Success = { puts } }, cancellationToken: Stop);
+            }
+
+            Assert.InRange(server.Replica.Sizes.LiveBytes / (40_000 * (6 + bytes)), 0.95, 1.05);
+        }
+    }
+
+    [Fact]
+    [Trait(Tier.Name, Tier.Full)]
+    public async Task The_log_line_of_the_nospace_alarm_names_the_largest_prefix()
+    {
+        await using var server = await Granary.Testing.Server.Start(Product.Granary, Stop, "--quota-backend-bytes=8MiB");
+        using var client = new GranaryClient(server.Address);
+        var full = await Assert.ThrowsAnyAsync<GranaryException>(async () =>
+        {
+            for (var i = 0; i < 1000; i++)
+            {
+                await client.PutAsync($"/big/{i}", System.Security.Cryptography.RandomNumberGenerator.GetBytes(100_000), cancellationToken: Stop);
+            }
+        });
+        Assert.Contains("space exceeded", full.Message, StringComparison.Ordinal);
+        await Eventually.Holds("the log names the prefix", () => Task.FromResult(server.Log.Contains("\"/big/\" (about ", StringComparison.Ordinal)), TimeSpan.FromMinutes(1), Stop);
+    }
+
     private static async Task<InProcessServer> Start()
     {
         var server = await InProcessServer.Start(Stop, options => options with { BcryptCost = 4 });

@@ -5,6 +5,20 @@ namespace Granary.Cluster.Tests.Postgres;
 public sealed class PostgresReleaseTests : PostgresTest
 {
     [Fact]
+    public async Task The_last_release_refuses_a_store_with_a_limit_and_leaves_it_usable()
+    {
+        await using var server = await Server.Start(Product.Granary, Stop, "--engine=embedded");
+        Assert.Equal(0, (await Tool.Granary(Stop, "limit", "set", "--prefix", "a", "--max-keys", "7", "--endpoints", server.Endpoint)).ExitCode);
+        await server.Stop(Stop);
+        server.Program = await Repository.Tool("get-release", Stop);
+        Assert.Contains("format 6", (await server.StartExpectingRefusal(Stop)).Said, StringComparison.Ordinal);
+
+        server.Program = null;
+        await server.StartAgain(Stop);
+        Assert.Contains("\"max_keys\": \"7\"", (await Tool.Granary(Stop, "limit", "list", "--json", "--endpoints", server.Endpoint)).Output, StringComparison.Ordinal);
+    }
+
+    [Fact]
     public async Task Old_and_new_members_serve_side_by_side_under_an_old_and_a_new_leader()
     {
         var release = await Repository.Tool("get-release", Stop);
@@ -25,9 +39,14 @@ public sealed class PostgresReleaseTests : PostgresTest
         await Leads(servers[1]);
         await AssertAllServe();
 
+        // The old members could not apply a split.
+        Assert.Contains("need cluster version 2", (await Split()).Error, StringComparison.Ordinal);
         await Upgrade(servers[0]);
         await Upgrade(servers[2]);
+        await Eventually.Holds("a split is accepted", async () => (await Split()).ExitCode == 0, TimeSpan.FromMinutes(1), Stop);
         await AssertAllServe();
+
+        Task<Tool> Split() => Tool.Granary(Stop, "ranges", "split", "m", "--endpoints", servers[1].Endpoint);
 
         static async Task Upgrade(Server server)
         {
