@@ -18,10 +18,11 @@ public sealed class DependencyTests
         ["Replication"] = ["Storage", "Log"],
         ["Replication.Postgres"] = ["Replication"],
         ["Replication.Raft"] = ["Replication"],
+        ["Backup"] = ["Replication"],
         ["Streams"] = ["Storage"],
         ["Grains.Abstractions"] = ["Mvcc"],
         ["Grains"] = ["Grains.Abstractions", "Replication", "Streams"],
-        ["Api"] = ["Grains"],
+        ["Api"] = ["Grains", "Backup"],
         ["Gateway"] = ["Api"],
         ["Console"] = ["Gateway", "Client"],
         ["Hosting"] = ["Console", "Replication.Postgres", "Replication.Raft"],
@@ -52,6 +53,7 @@ public sealed class DependencyTests
     // Packages flow through project references, so only the compiled assemblies show which of them a project uses.
     [Theory]
     [InlineData("Npgsql", "Granary.Replication.Postgres")]
+    [InlineData("AWSSDK", "Granary.Backup")]
     [InlineData("DotNext", "Granary.Replication.Raft")]
     [InlineData("Microsoft.AspNetCore", "Granary.Console", "Granary.Gateway", "Granary.Hosting", "granary")]
     [InlineData("Grpc.AspNetCore", "Granary.Hosting")]

@@ -65,6 +65,9 @@ public sealed class Replica : IDisposable
     /// </summary>
     public Func<bool>? HasSpaceForHistory { get; set; }
 
+    /// <summary>Receives every applied record, for a backup. It must be set before the first record is applied.</summary>
+    public RecordBuffer? RecentRecords { get; set; }
+
     /// <summary>The most recent commits. Each is added after it has become visible.</summary>
     public CommitFeed Feed { get; }
 
@@ -118,6 +121,7 @@ public sealed class Replica : IDisposable
         }
 
         _applier.Apply(index, record);
+        RecentRecords?.Append(index, record, _staged.State);
     }
 
     /// <summary>

@@ -1,5 +1,6 @@
 using System.Buffers.Binary;
 using System.Globalization;
+using System.Security.Cryptography;
 using System.Text;
 using Google.Protobuf;
 using Granary.Storage.Bolt;
@@ -21,6 +22,7 @@ public sealed class SnapshotExport : IDisposable
     private static readonly byte[] ClusterVersion = "3.5.0"u8.ToArray();
 
     private const int LeaseSpoolBytes = 256 << 10;
+    private const int WrittenBytes = 64 << 10;
     private const int RecordsPerCancellationCheck = 4096;
 
     private readonly ReplicaState _state;
@@ -92,6 +94,20 @@ public sealed class SnapshotExport : IDisposable
         }
 
         return _pages.Exchange(ref buffer);
+    }
+
+    /// <summary>Writes the whole snapshot file: the database, followed by its SHA-256.</summary>
+    public void WriteTo(Action<ReadOnlyMemory<byte>> write)
+    {
+        using var hash = IncrementalHash.CreateHash(HashAlgorithmName.SHA256);
+        var buffer = new byte[WrittenBytes];
+        while (Read(ref buffer, WrittenBytes) is > 0 and var length)
+        {
+            hash.AppendData(buffer, 0, length);
+            write(buffer.AsMemory(0, length));
+        }
+
+        write(hash.GetHashAndReset());
     }
 
     public void Dispose()

@@ -37,6 +37,13 @@ public sealed class SnapshotLoad
         return new SnapshotLoad(source, filler).Run(bump, authOff, progress, cancellationToken);
     }
 
+    /// <summary>Increases the revision and compacts to it. The server removes the unreadable history, as after any compaction.</summary>
+    /// <exception cref="SnapshotRefusedException">The revision would be too large.</exception>
+    internal static ReplicaState Bumped(ReplicaState state, ulong bump) =>
+        bump == 0 ? state
+        : bump <= (ulong)(MaxRevision - state.Revision) ? state with { Revision = state.Revision + (long)bump, CompactedRevision = state.Revision + (long)bump }
+        : throw new SnapshotRefusedException($"the revision {state.Revision} cannot be increased by {bump}");
+
     private RestoredCounts Run(ulong bump, bool authOff, Action<long>? progress, CancellationToken cancellationToken)
     {
         LoadLeases();
@@ -48,23 +55,14 @@ public sealed class SnapshotLoad
 
         // Compaction may have removed all records of the last revisions.
         var revision = Math.Max(1, Math.Max(lastRevision, _source.CompactedRevision));
-        var compacted = _source.CompactedRevision;
         if (revision > MaxRevision)
         {
             throw new SnapshotRefusedException($"the revision {revision} is implausibly large");
         }
 
-        if (bump > 0)
-        {
-            // The server removes the unreadable history, as after any compaction.
-            compacted = revision = bump <= (ulong)(MaxRevision - revision)
-                ? revision + (long)bump
-                : throw new SnapshotRefusedException($"the revision {revision} cannot be increased by {bump}");
-        }
-
-        _filler.Complete(
-            isAuthEnabled, _source.AuthRevision, ReplicaState.Initial with { Revision = revision, CompactedRevision = compacted, Alarms = alarms, Limits = ReadLimits() });
-        return new RestoredCounts(revision, compacted, _filler.Records, _filler.Leases, users, roles, isAuthEnabled, alarms.Count, _filler.Gaps);
+        var state = Bumped(ReplicaState.Initial with { Revision = revision, CompactedRevision = _source.CompactedRevision, Alarms = alarms, Limits = ReadLimits() }, bump);
+        _filler.Complete(isAuthEnabled, _source.AuthRevision, state);
+        return new RestoredCounts(state.Revision, state.CompactedRevision, _filler.Records, _filler.Leases, users, roles, isAuthEnabled, alarms.Count, _filler.Gaps);
     }
 
     private void LoadLeases()

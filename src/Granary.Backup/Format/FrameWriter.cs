@@ -1,0 +1,54 @@
+using System.Buffers.Binary;
+using ZstdSharp;
+
+namespace Granary.Backup.Format;
+
+/// <summary>Writes framed objects, one at a time, and reuses its buffers between them.</summary>
+internal sealed class FrameWriter(BackupKey? key) : IDisposable
+{
+    // The fastest standard level, because compression competes with requests for the CPU.
+    private const int Level = 1;
+
+    private readonly Compressor _compressor = new(Level);
+    private readonly byte[] _content = new byte[FrameProtection.ContentBytes];
+    private readonly byte[] _frame = new byte[sizeof(uint) + Compressor.GetCompressBound(FrameProtection.ContentBytes) + FrameProtection.MaxTagBytes];
+
+    /// <param name="name">The object's name.</param>
+    /// <param name="produce">Passes the content, in chunks of any size, to its argument.</param>
+    /// <param name="write">Receives the framed object.</param>
+    public void Write(string name, Action<Action<ReadOnlyMemory<byte>>> produce, Action<ReadOnlyMemory<byte>> write)
+    {
+        using var protection = FrameProtection.Create(name, key);
+        write(protection.Header);
+        var length = 0;
+        produce(chunk =>
+        {
+            while (!chunk.IsEmpty)
+            {
+                if (length == _content.Length)
+                {
+                    write(Frame(protection, length, isLast: false));
+                    length = 0;
+                }
+
+                var count = Math.Min(chunk.Length, _content.Length - length);
+                chunk[..count].CopyTo(_content.AsMemory(length));
+                length += count;
+                chunk = chunk[count..];
+            }
+        });
+        write(Frame(protection, length, isLast: true));
+    }
+
+    public void Dispose() => _compressor.Dispose();
+
+    private ReadOnlyMemory<byte> Frame(FrameProtection protection, int contentBytes, bool isLast)
+    {
+        var body = _frame.AsSpan(sizeof(uint));
+        var length = _compressor.Wrap(_content.AsSpan(0, contentBytes), body);
+        var lengthWord = (uint)length | (isLast ? FrameProtection.LastFrame : 0);
+        BinaryPrimitives.WriteUInt32BigEndian(_frame, lengthWord);
+        protection.Protect(lengthWord, body[..length], body.Slice(length, protection.TagBytes));
+        return _frame.AsMemory(0, sizeof(uint) + length + protection.TagBytes);
+    }
+}

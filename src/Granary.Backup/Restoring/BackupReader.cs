@@ -1,0 +1,187 @@
+using System.Security.Cryptography;
+using Google.Protobuf;
+using Granary.Backup.Format;
+using Granary.Backup.Histories;
+using Granary.Backup.Targets;
+using Granary.Storage.Replicas;
+
+namespace Granary.Backup.Restoring;
+
+/// <summary>Reads and checks the objects at a backup location, which a server may be writing to. It changes nothing there.</summary>
+/// <param name="url">The location.</param>
+/// <param name="keys">The keys that objects may be encrypted with.</param>
+public sealed class BackupReader(BackupUrl url, IReadOnlyList<BackupKey> keys) : IDisposable
+{
+    // Most change files are tiny, so reading them one by one would be bound by the latency of requests.
+    private const int ReadAhead = 8;
+    private const int CopyBytes = 1 << 20;
+
+    private readonly IBackupTarget _target = url.Open();
+
+    /// <summary>Lists the histories of all clusters, and the manifests that are damaged.</summary>
+    /// <exception cref="BackupException">The location holds no backup.</exception>
+    public (IReadOnlyList<History> Histories, IReadOnlyList<BackupProblem> Problems) List(CancellationToken cancellationToken)
+    {
+        var (objects, names) = Catalog.List(_target, "", cancellationToken);
+        var problems = new List<BackupProblem>();
+        var manifests = names.Select(name => ReadManifest(name, problems, cancellationToken)).OfType<Manifest>().ToList();
+        var histories = Arrange(objects, manifests);
+        if (histories.Exists(static history => MissingObjects.Of(history).Count > 0))
+        {
+            // A listing is not atomic, and may lack objects that were added while it ran. A second one has all that are older than what was seen.
+            var seen = objects.Concat(manifests.Select(static manifest => manifest.Newest)).GroupBy(static one => one.ClusterId).ToDictionary(static cluster => cluster.Key, static cluster => cluster.Max(static one => one.Index));
+            histories = Arrange(Catalog.List(_target, "", cancellationToken).Objects.FindAll(one => one.Index <= seen.GetValueOrDefault(one.ClusterId)), manifests);
+        }
+
+        return histories.Count > 0 ? (histories, problems) : throw new BackupException($"{url} holds no backup: pass the URL that the server has as --backup-url");
+    }
+
+    /// <summary>Reads a base as a snapshot file, and checks its hash.</summary>
+    /// <param name="snapshot">The base.</param>
+    /// <param name="target">Receives the file.</param>
+    /// <param name="progress">Called with the stored bytes that were read since the previous call.</param>
+    /// <param name="cancellationToken">A token that cancels the operation.</param>
+    /// <exception cref="BackupDamagedException">The object is damaged.</exception>
+    public void ReadBase(BackupObject snapshot, Stream target, Action<long> progress, CancellationToken cancellationToken) => Read(snapshot, source =>
+    {
+        if (snapshot.IsEncryptedBase)
+        {
+            FrameReader.Read(source, snapshot.Name, keys, (content, stored) => Take(content.Span, stored));
+            return;
+        }
+
+        using var hash = IncrementalHash.CreateHash(HashAlgorithmName.SHA256);
+        var buffer = new byte[CopyBytes];
+        for (var left = snapshot.Bytes - SHA256.HashSizeInBytes; left > 0 && source.Read(buffer, 0, (int)Math.Min(left, buffer.Length)) is > 0 and var read; left -= read)
+        {
+            hash.AppendData(buffer, 0, read);
+            Take(buffer.AsSpan(0, read), read);
+        }
+
+        var rest = buffer.AsSpan(0, source.ReadAtLeast(buffer, buffer.Length, throwOnEndOfStream: false));
+        Take(rest.SequenceEqual(hash.GetHashAndReset()) ? rest : throw new InvalidDataException("it is truncated, or does not match the SHA-256 at its end"), rest.Length);
+
+        void Take(ReadOnlySpan<byte> content, int stored)
+        {
+            cancellationToken.ThrowIfCancellationRequested();
+            target.Write(content);
+            progress(stored);
+        }
+    }, cancellationToken);
+
+    /// <summary>Reads change files in order, a few of them ahead. Each result decodes its file when it is enumerated, and throws <see cref="BackupDamagedException"/> then.</summary>
+    public IEnumerable<(BackupObject File, IEnumerable<BackupRecord> Records)> ReadChanges(IEnumerable<BackupObject> files, CancellationToken cancellationToken)
+    {
+        using var abandoned = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
+        var token = abandoned.Token;
+        var reading = new Queue<(BackupObject File, Task<ByteWriter> Content)>();
+        var spare = new Stack<ByteWriter>();
+        using var next = files.GetEnumerator();
+        try
+        {
+            while (true)
+            {
+                while (reading.Count < ReadAhead && next.MoveNext())
+                {
+                    var (file, buffer) = (next.Current, spare.TryPop(out var used) ? used : new ByteWriter());
+                    reading.Enqueue((file, Task.Factory.StartNew(() => ReadContent(file, buffer, token), token, TaskCreationOptions.LongRunning, TaskScheduler.Default)));
+                }
+
+                if (!reading.TryDequeue(out var first))
+                {
+                    yield break;
+                }
+
+                cancellationToken.ThrowIfCancellationRequested();
+                yield return (first.File, Decode(first.File, first.Content));
+                if (first.Content.IsCompletedSuccessfully)
+                {
+                    spare.Push(first.Content.Result);
+                }
+            }
+        }
+        finally
+        {
+            abandoned.Cancel();
+        }
+    }
+
+    public void Dispose() => _target.Dispose();
+
+    private static List<History> Arrange(List<BackupObject> objects, List<Manifest> manifests) =>
+    [
+        .. objects.Concat(manifests.Select(static manifest => manifest.Newest)).Select(static one => one.ClusterId).Distinct()
+            .SelectMany(cluster => new Catalog(cluster, objects.FindAll(one => one.ClusterId == cluster), manifests.FindAll(manifest => manifest.Newest.ClusterId == cluster)).Histories)
+            .OrderBy(static history => history.Objects is [.., var newest] ? newest.Time : default),
+    ];
+
+    private static IEnumerable<BackupRecord> Decode(BackupObject file, Task<ByteWriter> reading)
+    {
+        var rest = reading.GetAwaiter().GetResult().WrittenMemory;
+        var record = new BackupRecord { Index = file.IndexBefore, Revision = file.RevisionBefore };
+        while (!rest.IsEmpty)
+        {
+            yield return record = DecodeNext(file, record, ref rest);
+        }
+
+        if (record.Index != file.Index || record.Revision != file.Revision)
+        {
+            throw new BackupDamagedException(file, "is damaged: it does not end at the log index and revision in its name");
+        }
+    }
+
+    private static BackupRecord DecodeNext(BackupObject file, in BackupRecord before, ref ReadOnlyMemory<byte> rest)
+    {
+        try
+        {
+            var reader = new ByteReader(rest.Span);
+            var timed = TimedRecord.Read(ref reader);
+            var record = LogRecord.Decode(timed.Bytes);
+            rest = rest[^reader.Rest.Length..];
+            return timed.Revision == before.Revision + ((record as CommitsRecord)?.Commits.Count ?? 0)
+                ? new BackupRecord(before.Index + 1, timed.Revision, DateTimeOffset.FromUnixTimeMilliseconds(timed.UnixMilliseconds), record, timed.Bytes.Length)
+                : throw new InvalidDataException($"revision {timed.Revision} does not follow revision {before.Revision}");
+        }
+        catch (Exception exception) when (exception is InvalidDataException or InvalidProtocolBufferException or ArgumentOutOfRangeException)
+        {
+            throw new BackupDamagedException(file, $"is damaged, or was written by a newer release: {exception.Message}");
+        }
+    }
+
+    private Manifest? ReadManifest(string name, List<BackupProblem> problems, CancellationToken cancellationToken)
+    {
+        try
+        {
+            return Manifest.Read(_target, name, cancellationToken);
+        }
+        catch (InvalidDataException exception)
+        {
+            problems.Add(new BackupProblem(name, $"is damaged: {exception.Message}. A restore does not need it"));
+            return null;
+        }
+    }
+
+    private ByteWriter ReadContent(BackupObject file, ByteWriter content, CancellationToken cancellationToken)
+    {
+        content.Clear();
+        Read(file, source => FrameReader.Read(source, file.Name, keys, (frame, _) => content.Bytes(frame.Span)), cancellationToken);
+        return content;
+    }
+
+    private void Read(BackupObject one, Action<Stream> read, CancellationToken cancellationToken)
+    {
+        try
+        {
+            using var source = _target.Read(one.Name, cancellationToken);
+            read(source);
+        }
+        catch (FileNotFoundException)
+        {
+            throw new BackupDamagedException(one, "is missing");
+        }
+        catch (InvalidDataException exception)
+        {
+            throw new BackupDamagedException(one, $"is damaged: {exception.Message}");
+        }
+    }
+}

@@ -1,0 +1,75 @@
+namespace Granary.Backup.Targets;
+
+/// <summary>The location of a backup: <c>file:///DIR</c> or <c>s3://BUCKET/PREFIX</c>. It never holds credentials, so it may be logged.</summary>
+public sealed record BackupUrl
+{
+    private const string FileScheme = "file://";
+    private const string S3Scheme = "s3://";
+    private const string NoCredentials = "credentials do not belong in the URL: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or use an AWS profile or role";
+
+    private readonly string _text;
+
+    private BackupUrl(string text) => _text = text;
+
+    /// <summary>The full path of a <c>file</c> URL; null for S3.</summary>
+    public string? Directory { get; private init; }
+
+    internal string Bucket { get; private init; } = "";
+
+    /// <summary>The prefix of all object keys: empty, or ending with a slash.</summary>
+    internal string Prefix { get; private init; } = "";
+
+    internal string? Endpoint { get; private init; }
+
+    internal string? Region { get; private init; }
+
+    internal bool? UsesPathStyle { get; private init; }
+
+    /// <exception cref="FormatException">The text is not such a URL. The message does not repeat it, because it may contain a secret.</exception>
+    public static BackupUrl Parse(string text)
+    {
+        if (text.StartsWith(S3Scheme, StringComparison.OrdinalIgnoreCase))
+        {
+            return ParseS3(text);
+        }
+
+        var path = text.StartsWith(FileScheme, StringComparison.OrdinalIgnoreCase) ? Uri.UnescapeDataString(text[FileScheme.Length..]) : text;
+        return path.StartsWith('/') && !path.Contains('\0', StringComparison.Ordinal)
+            ? new BackupUrl(text) { Directory = Path.TrimEndingDirectorySeparator(Path.GetFullPath(path)) }
+            : throw new FormatException("a backup URL is file:///DIR, with an absolute path after the two slashes, or s3://BUCKET/PREFIX");
+    }
+
+    /// <summary>Creates the client, which connects on the first request.</summary>
+    public IBackupTarget Open() => Directory is null ? new S3Target(this) : new DirectoryTarget(Directory);
+
+    public override string ToString() => _text;
+
+    private static BackupUrl ParseS3(string text)
+    {
+        var parts = text[S3Scheme.Length..].Split('?', 2);
+        var location = parts[0].Split('/', 2);
+        if (location[0].Length == 0 || !location[0].All(static letter => char.IsAsciiLetterOrDigit(letter) || letter is '-' or '.' or '_'))
+        {
+            throw new FormatException(text.Contains('@', StringComparison.Ordinal)
+                ? NoCredentials
+                : "an S3 URL starts with the name of the bucket. Another server than AWS is selected like this: s3://BUCKET/PREFIX?endpoint=https://HOST:PORT");
+        }
+
+        var segments = location is [_, var prefix] ? Uri.UnescapeDataString(prefix).Split('/', StringSplitOptions.RemoveEmptyEntries) : [];
+        var url = new BackupUrl(text) { Bucket = location[0], Prefix = string.Concat(segments.Select(static segment => segment + '/')) };
+        return (parts is [_, var query] ? query.Split('&', StringSplitOptions.RemoveEmptyEntries) : []).Aggregate(url, WithParameter);
+    }
+
+    private static BackupUrl WithParameter(BackupUrl url, string parameter) => Array.ConvertAll(parameter.Split('=', 2), Uri.UnescapeDataString) switch
+    {
+        ["endpoint", var endpoint] => url with { Endpoint = CheckEndpoint(endpoint) },
+        ["region", { Length: > 0 } region] when region.All(static letter => char.IsAsciiLetterOrDigit(letter) || letter is '-' or '_') => url with { Region = region },
+        ["path-style", var value] when bool.TryParse(value, out var isOn) => url with { UsesPathStyle = isOn },
+        _ => throw new FormatException($"the parameters of an S3 URL are endpoint=URL, region=NAME and path-style=true|false; {NoCredentials}"),
+    };
+
+    private static string CheckEndpoint(string text) =>
+        !Uri.TryCreate(text, UriKind.Absolute, out var uri) || uri.Scheme is not ("http" or "https") ? throw new FormatException("the endpoint must start with https:// or http://")
+        : uri.UserInfo.Length > 0 || uri.Query.Length > 0 ? throw new FormatException(NoCredentials)
+        : text;
+}

@@ -1,0 +1,139 @@
+using Granary.Files;
+using Granary.Log.Segments;
+
+namespace Granary.Backup.Targets;
+
+/// <summary>Stores objects as files that only their owner can read. A file gets its name by a rename, after it has been flushed.</summary>
+internal sealed class DirectoryTarget(string root) : IBackupTarget
+{
+    private const string UnfinishedSuffix = ".unfinished";
+
+    // The directory may share a disk with the store, whose writes must not fail because of the backup.
+    private const long ReservedBytes = 1L << 30;
+
+    // Flushing a large file in steps keeps its dirty pages from delaying the log's flushes.
+    private const long BytesPerFlush = 8 << 20;
+
+    private static readonly EnumerationOptions Recursive = new() { RecurseSubdirectories = true, MaxRecursionDepth = 2, IgnoreInaccessible = false };
+
+    // The cluster's folder, once an object has been written to it.
+    private volatile string? _written;
+
+    public IEnumerable<(string Name, long Bytes)> List(string folder, string after, CancellationToken cancellationToken)
+    {
+        foreach (var file in Files(folder))
+        {
+            cancellationToken.ThrowIfCancellationRequested();
+            var name = Path.GetRelativePath(root, file.FullName).Replace(Path.DirectorySeparatorChar, '/');
+            if (string.CompareOrdinal(name, after) > 0 && file.Exists)
+            {
+                yield return (name, file.Length);
+            }
+        }
+    }
+
+    public Stream Read(string name, CancellationToken cancellationToken)
+    {
+        try
+        {
+            return new FileStream(Path.Combine(root, name), FileMode.Open, FileAccess.Read, FileShare.ReadWrite | FileShare.Delete, bufferSize: 0, FileOptions.SequentialScan);
+        }
+        catch (DirectoryNotFoundException exception)
+        {
+            throw new FileNotFoundException(exception.Message, exception);
+        }
+    }
+
+    public void Write(string name, long expectedBytes, Action<Action<ReadOnlyMemory<byte>>> produce, CancellationToken cancellationToken)
+    {
+        var path = Path.Combine(root, name);
+        var directory = Path.GetDirectoryName(path)!;
+        ThrowIfGone();
+        CreateDirectory(directory);
+        CheckSpace(directory, expectedBytes);
+        var unfinished = Path.Combine(directory, $"{Guid.NewGuid():N}{UnfinishedSuffix}");
+        try
+        {
+            using (var file = PrivateFiles.Open(unfinished, new FileStreamOptions { Mode = FileMode.CreateNew, Access = FileAccess.Write, BufferSize = 0 }))
+            {
+                produce(chunk =>
+                {
+                    cancellationToken.ThrowIfCancellationRequested();
+                    file.Write(chunk.Span);
+                    if (file.Position / BytesPerFlush != (file.Position - chunk.Length) / BytesPerFlush)
+                    {
+                        file.Flush(flushToDisk: true);
+                    }
+                });
+                file.Flush(flushToDisk: true);
+            }
+
+            File.Move(unfinished, path, overwrite: true);
+            DiskLogFiles.Instance.SyncDirectory(directory);
+            _written = Path.GetDirectoryName(directory);
+        }
+        finally
+        {
+            File.Delete(unfinished);
+        }
+    }
+
+    public void Delete(IEnumerable<string> names, CancellationToken cancellationToken)
+    {
+        foreach (var name in names)
+        {
+            cancellationToken.ThrowIfCancellationRequested();
+            File.Delete(Path.Combine(root, name));
+        }
+    }
+
+    public void RemoveUnfinished(string folder, DateTimeOffset before, CancellationToken cancellationToken) => Delete(
+        [.. Files(folder).Where(file => file.Name.EndsWith(UnfinishedSuffix, StringComparison.Ordinal) && file.LastWriteTimeUtc < before).Select(static file => file.FullName)],
+        cancellationToken);
+
+    public void Dispose()
+    {
+        // No file stays open between calls.
+    }
+
+    private static void CreateDirectory(string directory)
+    {
+        if (!Directory.Exists(directory))
+        {
+            var parent = Path.GetDirectoryName(directory)!;
+            CreateDirectory(parent);
+            PrivateFiles.CreateDirectory(directory);
+            DiskLogFiles.Instance.SyncDirectory(parent);
+        }
+    }
+
+    // A small disk reserves a tenth. A manifest is always written, because retention needs that before it can free space.
+    private static void CheckSpace(string directory, long bytes)
+    {
+        var disk = new DriveInfo(directory);
+        var reserved = Math.Min(ReservedBytes, disk.TotalSize / 10);
+        if (bytes > 0 && disk.AvailableFreeSpace - bytes < reserved)
+        {
+            throw new IOException($"the disk of {directory} has too little free space: the backup needs {bytes} bytes, and leaves {reserved} free");
+        }
+    }
+
+    // Creating it again would silently put the backup on the disk below an unmounted file system.
+    private void ThrowIfGone()
+    {
+        if (_written is { } folder && !Directory.Exists(folder))
+        {
+            throw new IOException($"{folder} has disappeared: mount its file system again, or create that directory to start a new backup in it");
+        }
+    }
+
+    // The root may contain foreign folders that cannot be read, such as lost+found.
+    private IEnumerable<FileInfo> Files(string folder)
+    {
+        ThrowIfGone();
+        var directory = new DirectoryInfo(Path.Combine(root, folder));
+        return !directory.Exists ? []
+            : folder.Length > 0 ? directory.EnumerateFiles("*", Recursive)
+            : directory.EnumerateDirectories().Where(static cluster => cluster.Name.All(char.IsAsciiHexDigit)).SelectMany(static cluster => cluster.EnumerateFiles("*", Recursive));
+    }
+}

@@ -1,0 +1,80 @@
+using Amazon.S3.Model;
+
+namespace Granary.Backup.Targets;
+
+/// <summary>Uploads one object: in one request if it fits into the buffer, and otherwise as a multipart upload with one part in memory at a time.</summary>
+internal sealed class S3Upload(S3Connection s3, string key, byte[] buffer, CancellationToken cancellationToken) : IDisposable
+{
+    // S3 accepts at most 10,000 parts, each but the last of at least 5 MiB.
+    private const int MinPartBytes = 5 << 20;
+    private const int MaxParts = 9000;
+
+    private static readonly TimeSpan AbortTimeout = TimeSpan.FromSeconds(2);
+
+    private readonly List<PartETag> _parts = [];
+    private int _length;
+    private string? _uploadId;
+
+    public static int PartBytes(long expectedBytes) => (int)Math.Max(MinPartBytes, expectedBytes / MaxParts);
+
+    public void Write(ReadOnlyMemory<byte> chunk)
+    {
+        while (!chunk.IsEmpty)
+        {
+            if (_length == buffer.Length)
+            {
+                UploadPart();
+            }
+
+            var count = Math.Min(chunk.Length, buffer.Length - _length);
+            chunk[..count].CopyTo(buffer.AsMemory(_length));
+            _length += count;
+            chunk = chunk[count..];
+        }
+    }
+
+    public void Complete()
+    {
+        if (_uploadId is null)
+        {
+            var put = new PutObjectRequest { BucketName = s3.Bucket, Key = key, InputStream = Buffered(), UseChunkEncoding = false, ContentType = "application/octet-stream" };
+            s3.Call(client => client.PutObjectAsync(put, cancellationToken), cancellationToken);
+            return;
+        }
+
+        UploadPart();
+        var complete = new CompleteMultipartUploadRequest { BucketName = s3.Bucket, Key = key, UploadId = _uploadId, PartETags = _parts };
+        s3.Call(client => client.CompleteMultipartUploadAsync(complete, cancellationToken), cancellationToken);
+        _uploadId = null;
+    }
+
+    /// <summary>Aborts an unfinished upload, whose parts would otherwise occupy space.</summary>
+    public void Dispose()
+    {
+        if (_uploadId is null)
+        {
+            return;
+        }
+
+        using var timeout = new CancellationTokenSource(AbortTimeout);
+        try
+        {
+            s3.Call(client => client.AbortMultipartUploadAsync(s3.Bucket, key, _uploadId, timeout.Token), CancellationToken.None);
+        }
+        catch (IOException)
+        {
+            // Retention removes it later.
+        }
+    }
+
+    private void UploadPart()
+    {
+        _uploadId ??= s3.Call(client => client.InitiateMultipartUploadAsync(s3.Bucket, key, cancellationToken), cancellationToken).UploadId;
+        var number = _parts.Count + 1;
+        var part = new UploadPartRequest { BucketName = s3.Bucket, Key = key, UploadId = _uploadId, PartNumber = number, InputStream = Buffered(), UseChunkEncoding = false };
+        _parts.Add(new PartETag(number, s3.Call(client => client.UploadPartAsync(part, cancellationToken), cancellationToken).ETag));
+        _length = 0;
+    }
+
+    private MemoryStream Buffered() => new(buffer, 0, _length, writable: false);
+}

@@ -1,0 +1,65 @@
+using System.Collections.Concurrent;
+using Microsoft.Extensions.Logging;
+
+namespace Granary.Backup.Uploading;
+
+/// <summary>Runs the backup's operations, and reports their failures. No failure may reach the server, whatever its type.</summary>
+internal sealed partial class Retries(BackupMonitor monitor, TimeProvider time, ILogger logger)
+{
+    private static readonly TimeSpan FirstDelay = TimeSpan.FromMilliseconds(100);
+    private static readonly TimeSpan LogInterval = TimeSpan.FromMinutes(1);
+
+    // When each operation that is failing was last logged.
+    private readonly ConcurrentDictionary<string, long> _logged = new();
+
+    /// <summary>Retries an operation until it succeeds, with a delay that doubles up to a maximum.</summary>
+    /// <exception cref="OperationCanceledException">The token was canceled.</exception>
+    public void Run(string operation, TimeSpan maxDelay, Action run, CancellationToken cancellationToken)
+    {
+        for (var delay = FirstDelay; !Try(operation, run, cancellationToken); delay = delay * 2 < maxDelay ? delay * 2 : maxDelay)
+        {
+            cancellationToken.WaitHandle.WaitOne(delay);
+        }
+    }
+
+    /// <summary>Runs an operation once, and returns whether it succeeded.</summary>
+    /// <param name="operation">What it does, as a verb phrase.</param>
+    /// <param name="run">The operation.</param>
+    /// <param name="cancellationToken">The token that the operation observes.</param>
+    /// <exception cref="OperationCanceledException">The token was canceled.</exception>
+    public bool Try(string operation, Action run, CancellationToken cancellationToken)
+    {
+        cancellationToken.ThrowIfCancellationRequested();
+        try
+        {
+            run();
+        }
+        catch (Exception exception)
+        {
+            cancellationToken.ThrowIfCancellationRequested();
+            monitor.Failures.Add(1);
+            monitor.SetError(operation, exception.Message);
+            if (!_logged.TryGetValue(operation, out var last) || time.GetElapsedTime(last) > LogInterval)
+            {
+                _logged[operation] = time.GetTimestamp();
+                LogFailed(logger, exception is IOException or UnauthorizedAccessException or InvalidDataException ? null : exception, operation, exception.Message);
+            }
+
+            return false;
+        }
+
+        monitor.ClearError(operation);
+        if (_logged.TryRemove(operation, out _))
+        {
+            LogRecovered(logger, operation);
+        }
+
+        return true;
+    }
+
+    [LoggerMessage(1, LogLevel.Warning, "The backup cannot {Operation}, and will retry: {Reason}")]
+    private static partial void LogFailed(ILogger logger, Exception? exception, string operation, string reason);
+
+    [LoggerMessage(2, LogLevel.Information, "The backup can {Operation} again.")]
+    private static partial void LogRecovered(ILogger logger, string operation);
+}
