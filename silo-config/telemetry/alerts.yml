@@ -106,6 +106,21 @@ groups:
           summary: "{{ $value }} writes are queued at {{ $labels.instance }}."
           description: "At 5000, further writes are rejected with 'too many requests'."
 
+      - alert: GranaryBackupLag
+        expr: granary_backup_lag_seconds > granary_backup_interval_seconds + 60
+        for: 5m
+        labels: { severity: critical }
+        annotations:
+          summary: "The backup of {{ $labels.instance }} lacks the writes of the last {{ $value | humanizeDuration }}."
+          description: "`granary status` and the leader's log name the cause. If only followers report this, they cannot read the location that the leader writes to."
+
+      - alert: GranaryBackupGap
+        expr: increase(granary_backup_gaps_total[1h]) > 0
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} has recorded a gap in the backup."
+          description: "`granary backup list` shows which points cannot be restored. Raise --backup-buffer-bytes to bridge longer outages of the location."
+
       - alert: GranaryFilesNearLimit
         expr: process_open_fds / process_max_fds > 0.8
         for: 10m

@@ -47,6 +47,7 @@ internal static class WebComposition
 
         // Before the silo, so that measurements from its grains' activation are recorded.
         builder.Services.AddGranaryMetrics(meters);
+        BackupService.AddTo(builder.Services, options);
         builder.UseOrleans(silo => silo.UseGranary(options, peer));
         if (options.IsCluster)
         {

@@ -48,7 +48,7 @@ public sealed class PackageTests : IDisposable
     [Fact]
     public async Task The_example_of_the_server_is_one_with_a_grain_of_its_own()
     {
-        string[] parts = ["Files", "Mvcc", "Storage", "Log", "Replication", "Replication.Postgres", "Replication.Raft", "Streams", "Api", "Gateway", "Console", "Hosting", "Server", "Client", "Orleans"];
+        string[] parts = ["Files", "Mvcc", "Storage", "Log", "Replication", "Replication.Postgres", "Replication.Raft", "Backup", "Streams", "Api", "Gateway", "Console", "Hosting", "Server", "Client", "Orleans"];
         foreach (var project in (string[])["protos", "grains/Granary.Grains.Abstractions", "grains/Granary.Grains", .. parts.Select(static part => $"src/Granary.{part}")])
         {
             await Pack(project);

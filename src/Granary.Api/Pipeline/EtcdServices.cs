@@ -18,6 +18,7 @@ internal static class EtcdServices
         Cluster.Descriptor,
         Auth.Descriptor,
         Protos.Admin.KeyspaceAdmin.Descriptor,
+        Protos.Admin.BackupAdmin.Descriptor,
         Grpc.Health.V1.Health.Descriptor,
         Grpc.Reflection.V1Alpha.ServerReflection.Descriptor,
         Grpc.Reflection.V1.ServerReflection.Descriptor,

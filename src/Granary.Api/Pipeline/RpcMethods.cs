@@ -23,7 +23,8 @@ internal sealed class RpcMethods
         MaintenanceService maintenance,
         ClusterService cluster,
         AuthService auth,
-        KeyspaceAdminService admin)
+        KeyspaceAdminService admin,
+        BackupAdminService backup)
     {
         All =
         [
@@ -91,6 +92,8 @@ internal sealed class RpcMethods
             Unary<LimitSetRequest, LimitSetResponse>(KeyspaceAdmin.Descriptor, "LimitSet", admin.LimitSet, MethodRules.NotRateLimited),
             Unary<LimitListRequest, LimitListResponse>(KeyspaceAdmin.Descriptor, "LimitList", admin.LimitList),
             Unary<LimitRemoveRequest, LimitRemoveResponse>(KeyspaceAdmin.Descriptor, "LimitRemove", admin.LimitRemove, MethodRules.NotRateLimited),
+
+            Unary<BackupStatusRequest, BackupStatusResponse>(BackupAdmin.Descriptor, "BackupStatus", backup.BackupStatus, MethodRules.OnLearner),
         ];
         _byPath = All.ToFrozenDictionary(static method => method.Path);
     }

@@ -1,6 +1,7 @@
 using System.Net.Security;
 using System.Security.Authentication;
 using Granary.Api.Identity;
+using Granary.Backup.Targets;
 using Granary.Grains.Hosting;
 using Granary.Replication.Postgres;
 using Granary.Storage.Stores.Rocks;
@@ -151,6 +152,21 @@ internal static class Flags
                 (o, v) => o with { Balancing = o.Balancing with { MergeDelay = Interval(v) } }, IsOwn: true),
             new("range-churn-interval", "DURATION", "For testing only: split or merge ranges at random, at this interval (default: 0, never).",
                 (o, v) => o with { Balancing = o.Balancing with { ChurnInterval = Interval(v) } }, IsOwn: true),
+        ]),
+        new("Backup",
+        [
+            new("backup-url", "URL", "Back up continuously to file:///DIR or s3://BUCKET/PREFIX. Give every member the same location (default: off).",
+                (o, v) => o with { Backup = o.Backup with { Url = BackupUrl.Parse(v) } }, IsOwn: true),
+            new("backup-interval", "DURATION", "Maximum age of a write that is not in the backup yet; at least 100ms (default: 10s).",
+                (o, v) => o with { Backup = o.Backup with { Interval = BackupSettings.Period(v, Interval) } }, IsOwn: true),
+            new("backup-base-interval", "DURATION", "Time between base snapshots. A large volume of changes triggers one earlier (default: 24h).",
+                (o, v) => o with { Backup = o.Backup with { BaseInterval = BackupSettings.Period(v, FlagValues.Duration) } }, IsOwn: true),
+            new("backup-retention", "DURATION", "How far into the past every point stays restorable (default: 7d).",
+                (o, v) => o with { Backup = o.Backup with { Retention = BackupSettings.Period(v, FlagValues.Duration) } }, IsOwn: true),
+            new("backup-key-file", "FILE", "Encrypt the backup with this key, such as the output of `openssl rand -hex 32` (default: no encryption).",
+                (o, v) => o with { Backup = o.Backup with { Key = BackupSettings.ReadKey(v) } }, IsOwn: true),
+            new("backup-buffer-bytes", "SIZE", "Memory for changes that are not uploaded yet; at least 1MiB. If it overflows, the backup has a gap (default: 32MiB).",
+                (o, v) => o with { Backup = o.Backup with { BufferBytes = FlagValues.Bytes(v, minimum: 1 << 20) } }, IsOwn: true),
         ]),
         new("Client TLS",
         [

@@ -1,6 +1,7 @@
 using System.Net;
 using Granary.Api;
 using Granary.Api.Identity;
+using Granary.Backup;
 using Granary.Grains.Balancing;
 using Granary.Grains.Hosting;
 using Granary.Hosting.Data;
@@ -146,6 +147,8 @@ internal sealed record ServerOptions
 
     /// <summary>When ranges are split and merged automatically.</summary>
     public BalancingOptions Balancing { get; init; } = new();
+
+    public BackupOptions Backup { get; init; } = new();
 
     /// <summary>The settings for JSON web tokens; null for simple tokens.</summary>
     public JwtOptions? Jwt { get; init; }

@@ -108,6 +108,7 @@ internal static class Settings
         options = EngineChoice.BySettings(options, settings, warn);
         options = WithPostgres(options, environment);
         CheckTimes(options.Times);
+        BackupSettings.Check(options, settings, warn);
         try
         {
             options = options with { AutoCompaction = Flags.AutoCompaction(options.AutoCompactionMode, options.AutoCompactionRetention) };

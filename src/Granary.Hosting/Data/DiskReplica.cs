@@ -56,6 +56,7 @@ internal sealed class DiskReplica(ServerOptions options, DataDirectory directory
         {
             _space = new DiskSpace(directory.Path, lagging, TimeProvider.System, loggers.CreateLogger<DiskSpace>());
             _replica = new Replica(lagging, meters: meters) { HasSpaceForHistory = () => Capacity() != DiskCapacity.Compactions };
+            _replica.RecentRecords = options.Backup.Url is null ? null : new RecordBuffer(_replica.State, options.Backup.BufferBytes, TimeProvider.System);
             lagging.OnDrained = _replica.Refresh;
         }
         catch

@@ -1,5 +1,6 @@
 using System.Diagnostics.Metrics;
 using Granary.Api.Metrics;
+using Granary.Backup.Uploading;
 using Granary.Grains.KeyRanges;
 using Granary.Grains.Leases;
 using Granary.Grains.Watches;
@@ -28,7 +29,8 @@ internal static class MetricsExtensions
     private static readonly string[] MeterNames =
     [
         KeyRangeMetrics.MeterName, CommitLogMetrics.Name, StorageMetrics.Name, HealthMetrics.MeterName, RpcMetrics.MeterName, ServerInstruments.MeterName,
-        ProcessInstruments.MeterName, PeerMetrics.MeterName, RaftMetrics.MeterName, "Microsoft.Orleans", "System.Runtime", "Microsoft.AspNetCore.Server.Kestrel",
+        ProcessInstruments.MeterName, PeerMetrics.MeterName, RaftMetrics.MeterName, BackupMonitor.MeterName,
+        "Microsoft.Orleans", "System.Runtime", "Microsoft.AspNetCore.Server.Kestrel",
     ];
 
     /// <summary>Exports the meters of one server. Other servers in the process have factories of their own, whose meters are dropped here.</summary>
@@ -94,6 +96,7 @@ internal static class MetricsExtensions
         services.GetRequiredService<KeyRangeMetrics>();
         services.GetRequiredService<WatchMetrics>();
         services.GetRequiredService<LeaseMetrics>();
+        services.GetRequiredService<BackupMonitor>();
         var meters = services.GetRequiredService<IMeterFactory>();
         using var listener = new MeterListener();
         listener.InstrumentPublished = (instrument, _) =>

@@ -1,3 +1,4 @@
+using Granary.Backup;
 using Granary.Client;
 using Granary.Files;
 using Granary.Hosting.Configuration;
@@ -38,7 +39,7 @@ internal static class CommandErrors
         }
         catch (Exception exception) when (exception is SettingsException or SnapshotRefusedException or IOException or UnauthorizedAccessException
             or StoreDamagedException or RocksException or LogDamagedException or LogInUseException or InvalidDataException or UnsupportedFormatException
-            or MigrationException)
+            or MigrationException or BackupException)
         {
             await Console.Error.WriteLineAsync($"granary: {SystemErrors.Describe(exception)}");
             return Failed;

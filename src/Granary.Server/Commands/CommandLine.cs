@@ -4,6 +4,7 @@ using Granary.Api;
 using Granary.Hosting;
 using Granary.Hosting.Configuration;
 using Granary.Hosting.Logging;
+using Granary.Server.Backups;
 
 namespace Granary.Server.Commands;
 
@@ -59,8 +60,8 @@ internal static class CommandLine
 
         Command[] commands =
         [
-            serve, StatusCommand.Create(), TopCommand.Create(), RangesCommand.Create(), LimitCommand.Create(), SnapshotCommand.Create(), ImportCommand.Create(),
-            CheckCommand.Create(), CompletionCommand.Create(), version, help,
+            serve, StatusCommand.Create(), TopCommand.Create(), RangesCommand.Create(), LimitCommand.Create(), SnapshotCommand.Create(), BackupCommand.Create(),
+            ImportCommand.Create(), CheckCommand.Create(), CompletionCommand.Create(), version, help,
         ];
         foreach (var command in commands)
         {

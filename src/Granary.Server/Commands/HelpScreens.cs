@@ -24,6 +24,7 @@ internal sealed class HelpScreens(HelpAction standard) : SynchronousCommandLineA
           ranges      List, split and merge key ranges
           limit       Set quotas of prefixes and request rates of users
           snapshot    Restore or inspect a snapshot file
+          backup      Restore, recover from, list or verify a continuous backup
           import      Copy the data of a running etcd
           check       Verify a data directory offline
           completion  Print a shell completion script
@@ -34,7 +35,6 @@ internal sealed class HelpScreens(HelpAction standard) : SynchronousCommandLineA
           granary --data-dir data                              Serve on localhost:2379
           granary snapshot restore backup.db --data-dir data   Restore a snapshot
           granary status --endpoints node1:2379,node2:2379     Check two servers
-
         Common server flags: --data-dir, --config-file, --engine, --listen-client-urls
         Read and write keys with etcdctl or any other etcd client.
         """;

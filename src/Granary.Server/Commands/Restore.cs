@@ -30,16 +30,24 @@ internal sealed record Restore(string File, bool SkipHashCheck, bool AuthDisable
         using var snapshot = SnapshotFile.Open(File);
         using var store = new RocksStore(StoreOptions(directory));
         var restored = SnapshotLoad.Run(snapshot, store, BumpRevision, AuthDisabled, progress.Begin("loading", snapshot.SizeBytes), cancellationToken);
-        if (Founder is not null)
-        {
-            Founding.Found(RaftSettings.ForEngine(Founder, directory.Raft, tls: null), store).GetAwaiter().GetResult();
-        }
-
+        Found(Founder, directory, store);
         return restored;
     }
 
+    /// <summary>Gives a restored store the Raft state of a founding member, unless it is for a single server.</summary>
+    public static void Found(ServerOptions? founder, DataDirectory directory, RocksStore store)
+    {
+        if (founder is not null)
+        {
+            Founding.Found(RaftSettings.ForEngine(founder, directory.Raft, tls: null), store).GetAwaiter().GetResult();
+        }
+    }
+
     /// <summary>The options for a store that is being filled.</summary>
-    public static RocksStoreOptions StoreOptions(DataDirectory directory) => new() { Directory = directory.Store, MemtableBytes = MemtableBytes };
+    public static RocksStoreOptions StoreOptions(DataDirectory directory) => StoreOptions(directory.Store);
+
+    /// <inheritdoc cref="StoreOptions(DataDirectory)"/>
+    public static RocksStoreOptions StoreOptions(string path) => new() { Directory = path, MemtableBytes = MemtableBytes };
 
     /// <summary>Reports the result on standard error.</summary>
     public static void Tell(RestoredCounts restored, string directory)

@@ -27,7 +27,15 @@ internal sealed class ServerArguments(string purpose = "Members of the cluster, 
     {
         var servers = new ServerArguments();
         servers.AddTo(command);
-        command.SetAction((parsed, cancellationToken) => CommandErrors.Run(() => servers.Run(parsed, run, cancellationToken), cancellationToken));
+        command.SetAction((parsed, cancellationToken) => CommandErrors.Run(
+            () => servers.Run(
+                parsed,
+                async server =>
+                {
+                    await run(parsed, new KeyspaceAdministration(server.Calls), cancellationToken);
+                    return 0;
+                }),
+            cancellationToken));
         return command;
     }
 
@@ -50,6 +58,33 @@ internal sealed class ServerArguments(string purpose = "Members of the cluster, 
             : [.. targets.Select(target => _credentials.Read(parsed, target)).Select(options => inherited is null ? options : WithEtcdctlCredentials(options))];
     }
 
+    /// <summary>Runs a command against the first server that is reachable, and returns its exit code.</summary>
+    public async Task<int> Run(ParseResult parsed, Func<RemoteServer, Task<int>> run)
+    {
+        var targets = Read(parsed);
+        for (var i = 0; ; i++)
+        {
+            using var server = RemoteServer.Open(targets[i], CallTimeout);
+            try
+            {
+                return await run(server);
+            }
+            catch (GranaryException exception) when (exception is { StatusCode: StatusCode.Unavailable, MayHaveHappened: false } && i + 1 < targets.Count)
+            {
+                await Console.Error.WriteLineAsync($"granary: skipping {server.Address}: {ConnectionFailure.Of(exception)}");
+            }
+            catch (GranaryException exception) when (exception.StatusCode == StatusCode.Unimplemented)
+            {
+                throw new SettingsException($"{server.Address} is etcd or an earlier release of Granary, and does not support this command");
+            }
+            catch (GranaryException exception) when (exception.Message.StartsWith("granary: ", StringComparison.Ordinal))
+            {
+                await Console.Error.WriteLineAsync(exception.Message);
+                return 1;
+            }
+        }
+    }
+
     private static string? Etcdctl(string setting) => Environment.GetEnvironmentVariable($"ETCDCTL_{setting}") is { Length: > 0 } value ? value : null;
 
     private static EndpointOptions WithEtcdctlCredentials(EndpointOptions options)
@@ -67,32 +102,5 @@ internal sealed class ServerArguments(string purpose = "Members of the cluster, 
         // For etcdctl, a certificate implies TLS at an endpoint without a scheme.
         var impliesTls = (inherited.AuthorityFile ?? inherited.CertificateFile) is not null && !options.Endpoint.Contains("://", StringComparison.Ordinal);
         return impliesTls ? inherited with { Endpoint = $"https://{options.Endpoint}" } : inherited;
-    }
-
-    private async Task<int> Run(ParseResult parsed, Func<ParseResult, IKeyspaceAdministration, CancellationToken, Task> run, CancellationToken cancellationToken)
-    {
-        var targets = Read(parsed);
-        for (var i = 0; ; i++)
-        {
-            using var server = RemoteServer.Open(targets[i], CallTimeout);
-            try
-            {
-                await run(parsed, new KeyspaceAdministration(server.Calls), cancellationToken);
-                return 0;
-            }
-            catch (GranaryException exception) when (exception is { StatusCode: StatusCode.Unavailable, MayHaveHappened: false } && i + 1 < targets.Count)
-            {
-                await Console.Error.WriteLineAsync($"granary: skipping {server.Address}: {ConnectionFailure.Of(exception)}");
-            }
-            catch (GranaryException exception) when (exception.StatusCode == StatusCode.Unimplemented)
-            {
-                throw new SettingsException($"{server.Address} is etcd or an earlier release of Granary, and does not support this command");
-            }
-            catch (GranaryException exception) when (exception.Message.StartsWith("granary: ", StringComparison.Ordinal))
-            {
-                await Console.Error.WriteLineAsync(exception.Message);
-                return 1;
-            }
-        }
     }
 }

@@ -94,7 +94,7 @@ internal static class StatusCommand
         {
             var report = await StatusReport.Of(server, cancellationToken);
             await ProbeRead(server, report.Status, cancellationToken);
-            return report;
+            return report with { Backup = report.GranaryVersion is null ? null : await StatusReport.BackupOf(server, cancellationToken) };
         }
         catch (GranaryException exception) when (exception.Message == EtcdError.UserEmpty.Text)
         {

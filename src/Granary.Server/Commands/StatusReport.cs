@@ -1,7 +1,10 @@
 using System.Globalization;
 using System.Text.Json.Nodes;
 using Granary.Api;
+using Granary.Client;
 using Granary.Protos;
+using Granary.Protos.Admin;
+using Grpc.Core;
 using Spectre.Console;
 
 namespace Granary.Server.Commands;
@@ -13,6 +16,9 @@ namespace Granary.Server.Commands;
 /// <param name="ClusterVersion">The version that all its members support; null in the same cases.</param>
 internal sealed record StatusReport(string Address, StatusResponse Status, string? GranaryVersion, int? ClusterVersion)
 {
+    /// <summary>The state of its backup; null if it does not report one. A lagging backup does not make a server unhealthy, because a restart would not help.</summary>
+    public BackupStatusResponse? Backup { get; init; }
+
     public bool IsHealthy => Status.Errors.Count == 0;
 
     /// <summary>Asks a server. Granary returns its versions in trailers if the request has a header for that.</summary>
@@ -27,6 +33,20 @@ internal sealed record StatusReport(string Address, StatusResponse Status, strin
             return new StatusReport(server.Address, status, trailers.GetValue(ProductVersion.MetadataKey), isKnown ? cluster : null);
         },
         cancellationToken);
+
+    /// <summary>Asks a server for the state of its backup. Returns null if it does not report that, as an earlier release or to a user above a request rate.</summary>
+    public static async Task<BackupStatusResponse?> BackupOf(RemoteServer server, CancellationToken cancellationToken)
+    {
+        try
+        {
+            return await server.Calls.Invoke(
+                static async (invoker, options) => await new BackupAdmin.BackupAdminClient(invoker).BackupStatusAsync(new BackupStatusRequest(), options), cancellationToken);
+        }
+        catch (GranaryException exception) when (exception.StatusCode != StatusCode.Cancelled)
+        {
+            return null;
+        }
+    }
 
     /// <summary>Returns the JSON for a server whose details are unavailable.</summary>
     public static string BriefJson(string endpoint, string? error) => new JsonObject
@@ -58,6 +78,11 @@ internal sealed record StatusReport(string Address, StatusResponse Status, strin
         Row("term, index", new Text($"{Status.RaftTerm}, {Status.RaftAppliedIndex}"));
         Row("store", new Text($"{ByteSize.Text(Status.DbSize)}, of which {ByteSize.Text(Status.DbSizeInUse)} in use"));
         Row("quota", new Markup(Quota()));
+        if (Backup is not null)
+        {
+            Row("backup", new Markup(DescribeBackup(Backup)));
+        }
+
         return table;
 
         void Row(string field, Spectre.Console.Rendering.IRenderable value) => table.AddRow(new Markup($"[grey]{field}[/]"), value);
@@ -80,9 +105,29 @@ internal sealed record StatusReport(string Address, StatusResponse Status, strin
         ["dbSize"] = Status.DbSize,
         ["dbSizeInUse"] = Status.DbSizeInUse,
         ["dbSizeQuota"] = Status.DbSizeQuota,
+        ["backup"] = Backup is not { Enabled: true } backup ? null : new JsonObject
+        {
+            ["url"] = backup.Url,
+            ["lagSeconds"] = backup.LagSeconds,
+            ["revision"] = backup.Revision,
+            ["errors"] = new JsonArray([.. backup.Errors.Select(static error => (JsonNode)error)]),
+        },
     }.ToJsonString();
 
     private static string Hex(ulong id) => id.ToString("x", CultureInfo.InvariantCulture);
+
+    private static string DescribeBackup(BackupStatusResponse backup)
+    {
+        if (!backup.Enabled)
+        {
+            return "off";
+        }
+
+        var lag = $"[{(backup.LagSeconds <= backup.IntervalSeconds ? "green" : "red")}]lag {backup.LagSeconds.ToString("0.#", CultureInfo.InvariantCulture)} s[/]";
+        var reach = backup.Revision > 0 ? $"restorable up to revision {Reports.Count(backup.Revision)}" : "nothing is known to be restorable yet";
+        string[] lines = [$"{lag}, {reach}", Markup.Escape(backup.Url), .. backup.Errors.Select(static error => $"[red]{Markup.Escape(error)}[/]")];
+        return string.Join('\n', lines.Where(static line => line.Length > 0));
+    }
 
     private string Quota()
     {

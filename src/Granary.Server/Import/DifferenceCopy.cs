@@ -56,10 +56,10 @@ internal sealed class DifferenceCopy(RemoteServer source, RemoteServer target, T
     private async IAsyncEnumerable<KeyValueDifference> Differences(
         long sourceRevision, Action<long> compared, [EnumeratorCancellation] CancellationToken cancellationToken)
     {
-        await using var inSource = KeyPages.Read(source, sourceRevision, cancellationToken).GetAsyncEnumerator(cancellationToken);
+        await using var inSource = new KeyPages(source).Read(sourceRevision, cancellationToken).GetAsyncEnumerator(cancellationToken);
 
         // Read the target's latest revision: no other client writes these keys, and a fixed revision could be compacted meanwhile.
-        await using var inTarget = KeyPages.Read(target, revision: 0, cancellationToken).GetAsyncEnumerator(cancellationToken);
+        await using var inTarget = new KeyPages(target).Read(revision: 0, cancellationToken).GetAsyncEnumerator(cancellationToken);
         var sourceHasMore = await inSource.MoveNextAsync();
         var targetHasMore = await inTarget.MoveNextAsync();
         while (sourceHasMore || targetHasMore)

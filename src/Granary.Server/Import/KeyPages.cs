@@ -7,8 +7,8 @@ using Granary.Server.Commands;
 
 namespace Granary.Server.Import;
 
-/// <summary>Reads all key-values of a server in key order, in pages of a few MiB regardless of the size of the values.</summary>
-internal sealed class KeyPages(RemoteServer server)
+/// <summary>Reads the key-values of a server, by default all, in key order, in pages of a few MiB regardless of the size of the values.</summary>
+internal sealed class KeyPages(RemoteServer server, KeyRange? keys = null)
 {
     private const int PageBytes = 2 << 20;
     private const int FirstPageKeyValues = 64;
@@ -28,7 +28,7 @@ internal sealed class KeyPages(RemoteServer server)
     private long _bytes;
 
     /// <summary>The key at which the next page begins.</summary>
-    public ByteString First { get; private set; } = All;
+    public ByteString First { get; private set; } = keys?.Start ?? All;
 
     public bool IsAtEnd { get; private set; }
 
@@ -40,12 +40,12 @@ internal sealed class KeyPages(RemoteServer server)
         return (response.Header.Revision, response.Count);
     }
 
-    /// <summary>All key-values at a revision.</summary>
-    public static async IAsyncEnumerable<KeyValue> Read(RemoteServer server, long revision, [EnumeratorCancellation] CancellationToken cancellationToken)
+    /// <summary>The remaining key-values at a revision.</summary>
+    public async IAsyncEnumerable<KeyValue> Read(long revision, [EnumeratorCancellation] CancellationToken cancellationToken)
     {
-        for (var pages = new KeyPages(server); !pages.IsAtEnd;)
+        while (!IsAtEnd)
         {
-            foreach (var keyValue in await pages.Next(revision, cancellationToken))
+            foreach (var keyValue in await Next(revision, cancellationToken))
             {
                 yield return keyValue;
             }
@@ -58,7 +58,7 @@ internal sealed class KeyPages(RemoteServer server)
         var limit = _limit;
         _limit = Math.Max(MinKeyValues, limit / 4);
         var page = await server.Calls.Ask(
-            UnaryMethods.Range, new RangeRequest { Key = First, RangeEnd = All, Limit = limit, Revision = revision }, cancellationToken);
+            UnaryMethods.Range, new RangeRequest { Key = First, RangeEnd = keys?.End ?? All, Limit = limit, Revision = revision }, cancellationToken);
         IsAtEnd = !page.More;
         if (page.Kvs.Count > 0)
         {

@@ -9,6 +9,7 @@ import { PageHead } from '../ui/PageHead';
 import { perform } from '../ui/perform';
 import { link } from '../ui/route';
 import { useStore } from '../ui/store';
+import { Backup } from './Backup';
 import { Upkeep } from './Upkeep';
 
 interface Cluster {
@@ -51,6 +52,7 @@ export function ClusterView() {
           <Alarms alarms={value.alarms} onDisarmed={reload} />
           <Members members={value.members} status={value.status} onMoved={reload} />
           <ThisServer status={value.status} />
+          <Backup />
           <Upkeep revision={value.status.header.revision} onDone={reload} />
         </>
       )}

@@ -1,0 +1,44 @@
+using Granary.Backup.Uploading;
+using Granary.Hosting.Configuration;
+using Granary.Storage.Snapshots;
+
+namespace Granary.Hosting;
+
+/// <summary>Runs the <see cref="BackupAgent"/> for the lifetime of the server.</summary>
+internal sealed class BackupService(BackupAgent agent) : IHostedService, IDisposable
+{
+    private readonly CancellationTokenSource _stopping = new();
+    private Task _running = Task.CompletedTask;
+
+    /// <summary>Call it before the silo is added. The backup then stops after the silo, and so uploads the last write.</summary>
+    public static void AddTo(IServiceCollection services, ServerOptions options)
+    {
+        services.AddSingleton(options.Backup).AddSingleton<BackupMonitor>();
+        if (options.Backup.Url is not null)
+        {
+            var member = new SnapshotMember(0, options.Name, options.AdvertisedPeerUrls, options.AdvertiseClientUrls);
+            services.AddSingleton(provider => ActivatorUtilities.CreateInstance<BackupAgent>(provider, member)).AddHostedService<BackupService>();
+        }
+    }
+
+    public Task StartAsync(CancellationToken cancellationToken)
+    {
+        _running = agent.Run(_stopping.Token);
+        return Task.CompletedTask;
+    }
+
+    // A hung network file system cannot be interrupted, so the wait is limited. After the cancellation, the agent no longer starts to read the store.
+    public async Task StopAsync(CancellationToken cancellationToken)
+    {
+        await _stopping.CancelAsync();
+        await _running.WaitAsync(2 * BackupAgent.FinalUploadTimeout, CancellationToken.None).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+    }
+
+    public void Dispose()
+    {
+        if (_running.IsCompleted)
+        {
+            _stopping.Dispose();
+        }
+    }
+}

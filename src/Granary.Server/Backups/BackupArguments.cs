@@ -1,0 +1,78 @@
+using System.CommandLine;
+using Granary.Backup;
+using Granary.Backup.Histories;
+using Granary.Backup.Restoring;
+using Granary.Backup.Targets;
+using Granary.Hosting.Configuration;
+
+namespace Granary.Server.Backups;
+
+/// <summary>The arguments that select a backup and one of its histories.</summary>
+internal sealed class BackupArguments
+{
+    private readonly Argument<string> _url = new("URL") { Description = "The backup: file:///DIR or s3://BUCKET/PREFIX, as in the server's --backup-url." };
+
+    private readonly Option<string[]> _keyFiles = new("--key-file")
+    {
+        Description = "The server's --backup-key-file. Repeat it if the key has changed.",
+        HelpName = "FILE",
+    };
+
+    private readonly Option<string> _history = new("--history")
+    {
+        Description = "The history to use, as `granary backup list` shows it. It is needed if several clusters have written to the location.",
+        HelpName = "ID",
+    };
+
+    public void AddTo(Command command, bool readsContent = true)
+    {
+        command.Arguments.Add(_url);
+        command.Options.Add(_history);
+        if (readsContent)
+        {
+            command.Options.Add(_keyFiles);
+        }
+    }
+
+    /// <exception cref="SettingsException">The URL or a key file cannot be used.</exception>
+    public BackupReader Open(ParseResult parsed)
+    {
+        try
+        {
+            return new BackupReader(BackupUrl.Parse(parsed.GetValue(_url)!), [.. (parsed.GetValue(_keyFiles) ?? []).Select(BackupSettings.ReadKey)]);
+        }
+        catch (FormatException exception)
+        {
+            throw new SettingsException(exception.Message);
+        }
+    }
+
+    /// <summary>The histories whose IDs start with the given one; all if none is given.</summary>
+    /// <exception cref="BackupException">There is no such history.</exception>
+    public IReadOnlyList<History> Filter(ParseResult parsed, IReadOnlyList<History> histories)
+    {
+        // `granary status` shows a cluster ID without its leading zeros.
+        var id = parsed.GetValue(_history) ?? "";
+        return histories.Where(history => history.Id.StartsWith(id, StringComparison.OrdinalIgnoreCase) || history.Id.TrimStart('0').StartsWith(id, StringComparison.OrdinalIgnoreCase)).ToList()
+            is { Count: > 0 } found ? found : throw new BackupException($"the backup has no history {id}. It has:{Describe(histories)}");
+    }
+
+    /// <summary>Lists the backup and returns the selected history. It never guesses between the histories of different clusters.</summary>
+    /// <param name="parsed">The command line.</param>
+    /// <param name="reader">The backup.</param>
+    /// <param name="running">The cluster whose history is the default, and its current term's ID; null for the only history.</param>
+    /// <param name="cancellationToken">A token that cancels the listing.</param>
+    /// <exception cref="BackupException">There is no such history, or several.</exception>
+    public History Select(ParseResult parsed, BackupReader reader, (ulong ClusterId, ulong TermId)? running, CancellationToken cancellationToken)
+    {
+        var histories = Filter(parsed, reader.List(cancellationToken).Histories);
+        var own = running is not var (clusterId, termId) || parsed.GetValue(_history) is not null ? histories
+            : histories.FirstOrDefault(history => history.HeadLeaderId == termId) is { } current ? [current]
+            : [.. histories.Where(history => history.ClusterId == clusterId)];
+        return own is [var only] ? only : throw new BackupException(
+            $"{(own.Count == 0 ? $"the backup has no history of the cluster {running?.ClusterId:x16}" : "the backup has several histories")}: select one with --history ID{Describe(histories)}");
+    }
+
+    private static string Describe(IEnumerable<History> histories) => string.Concat(histories.Select(static history =>
+        $"\n  {history.Id}  {(history.Windows is [var oldest, ..] ? $"{oldest.First} to {history.Windows[^1].Last}" : "no base snapshot")}"));
+}

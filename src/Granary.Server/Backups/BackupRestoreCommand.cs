@@ -1,0 +1,96 @@
+using System.CommandLine;
+using Granary.Backup.Restoring;
+using Granary.Files;
+using Granary.Hosting.Configuration;
+using Granary.Log.Segments;
+using Granary.Server.Commands;
+using Granary.Storage.Snapshots;
+using Granary.Storage.Stores.Rocks;
+
+namespace Granary.Server.Backups;
+
+/// <summary><c>granary backup restore</c>: makes a data directory or a snapshot file out of one point of a backup.</summary>
+internal static class BackupRestoreCommand
+{
+    public static Command Create()
+    {
+        var directory = RestoreArguments.DataDirectoryOption(isRequired: false);
+        var output = new Option<string>("--output") { Description = "Write an etcd snapshot to this new file instead of creating a data directory.", HelpName = "FILE" };
+        var skipHash = new Option<bool>("--skip-hash-check") { Description = "Accepted as in `snapshot restore`, and ignored.", Hidden = true };
+        var command = new Command("restore", "Create a data directory or a snapshot with the state at a revision or a time; by default the newest.") { directory, output, skipHash };
+        var (backup, point, arguments) = (new BackupArguments(), new PointArguments(), new RestoreArguments());
+        point.AddTo(command);
+        backup.AddTo(command);
+        arguments.AddTo(command);
+        command.SetAction((parsed, cancellationToken) => CommandErrors.Run(async () =>
+        {
+            var target = point.Read(parsed);
+            var (authDisabled, bump, serving, founder) = arguments.Read(parsed);
+            if (founder is not null && point.IsRelative(parsed))
+            {
+                throw new SettingsException("every member must restore the same point, so a relative --to-time cannot be used: pass --to-revision or an RFC 3339 time");
+            }
+
+            using var reader = backup.Open(parsed);
+            await ((parsed.GetValue(directory), parsed.GetValue(output)) switch
+            {
+                ({ Length: > 0 } path, null) => ToDirectory(Prepare, path, serving, founder, cancellationToken),
+                (null, { Length: > 0 } file) => ToFile(Prepare, Path.GetFullPath(file), cancellationToken),
+                _ => throw new SettingsException("pass either --data-dir DIR or --output FILE"),
+            });
+            return 0;
+
+            BackupRestore Prepare() => new(reader, backup.Select(parsed, reader, running: null, cancellationToken), target) { AuthDisabled = authDisabled, BumpRevision = bump };
+        }, cancellationToken));
+        return command;
+    }
+
+    private static async Task ToDirectory(Func<BackupRestore> prepare, string path, string serving, ServerOptions? founder, CancellationToken cancellationToken)
+    {
+        using var made = NewDataDirectory.Begin(path);
+        made.ReportRemains();
+        var result = await RestoredCopy.Run(prepare(), Restore.StoreOptions(made.Unfinished), made.Download, cancellationToken);
+        if (founder is not null)
+        {
+            using var store = new RocksStore(Restore.StoreOptions(made.Unfinished));
+            Restore.Found(founder, made.Unfinished, store);
+        }
+
+        cancellationToken.ThrowIfCancellationRequested();
+        made.Complete();
+        Restore.Tell(result.Counts, path + serving);
+    }
+
+    private static async Task ToFile(Func<BackupRestore> prepare, string path, CancellationToken cancellationToken)
+    {
+        if (Path.Exists(path))
+        {
+            throw new SettingsException($"{path} exists already: choose a new file, because a restore never overwrites data");
+        }
+
+        var restore = prepare();
+        using var copy = new RestoredCopy(Path.GetDirectoryName(path)!);
+        await copy.Fill(restore, cancellationToken);
+        var unfinished = Path.Combine(copy.Directory, "output.db");
+        var revision = await ConsoleProgress.Run(progress => Export(copy, unfinished, progress, cancellationToken));
+        File.Move(unfinished, path);
+        DiskLogFiles.Instance.SyncDirectory(Path.GetDirectoryName(path)!);
+        await Console.Error.WriteLineAsync($"granary: wrote revision {revision} to {path}, which `granary snapshot restore` and `etcdutl snapshot restore` accept");
+    }
+
+    private static async Task<long> Export(RestoredCopy copy, string path, IWorkProgress progress, CancellationToken cancellationToken)
+    {
+        using var view = copy.Replica.View();
+        using var export = await SnapshotExport.Gather(view, new SnapshotMember(1, "default", [], []), new TemporarySpace(copy.Directory), cancellationToken);
+        var written = progress.Begin("writing the snapshot", export.Layout.SizeBytes);
+        await using var file = PrivateFiles.Open(path, new FileStreamOptions { Mode = FileMode.CreateNew, Access = FileAccess.Write });
+        export.WriteTo(chunk =>
+        {
+            cancellationToken.ThrowIfCancellationRequested();
+            file.Write(chunk.Span);
+            written(chunk.Length);
+        });
+        file.Flush(flushToDisk: true);
+        return export.Revision;
+    }
+}

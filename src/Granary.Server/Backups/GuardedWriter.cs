@@ -1,0 +1,85 @@
+using Granary.Client;
+using Granary.Client.Connections;
+using Granary.Mvcc.Errors;
+using Granary.Protos;
+using Granary.Server.Commands;
+
+namespace Granary.Server.Backups;
+
+/// <summary>Writes a recovery's changes in txns. A key is written only if it is unchanged since it was compared, so no concurrent write is lost.</summary>
+internal sealed class GuardedWriter(RemoteServer server)
+{
+    private const int MaxOps = 100;
+    private const int MaxBytes = 512 << 10;
+
+    private readonly List<RecoveryChange> _pending = [];
+    private long _bytes;
+
+    /// <summary>The number of keys that were left alone, because they had changed or their lease had just expired.</summary>
+    public long Conflicts { get; private set; }
+
+    public bool HasSent { get; private set; }
+
+    public async Task Add(RecoveryChange change, CancellationToken cancellationToken)
+    {
+        if (change.Action is RecoveryAction.Skip or RecoveryAction.Keep)
+        {
+            return;
+        }
+
+        _pending.Add(change);
+        _bytes += change.Key.Length + (change.Past?.Value.Length ?? 0);
+        if (_pending.Count >= MaxOps || _bytes >= MaxBytes)
+        {
+            await Flush(cancellationToken);
+        }
+    }
+
+    public async Task Flush(CancellationToken cancellationToken)
+    {
+        await Write([.. _pending], cancellationToken);
+        _pending.Clear();
+        _bytes = 0;
+    }
+
+    private static RequestOp OperationOf(RecoveryChange change) => change.Past is { } past
+        ? new RequestOp { RequestPut = new PutRequest { Key = change.Key, Value = past.Value, Lease = past.Lease } }
+        : new RequestOp { RequestDeleteRange = new DeleteRangeRequest { Key = change.Key } };
+
+    // Halving a failed txn isolates the conflicting keys, and also adapts to a server with lower limits.
+    private async Task Write(RecoveryChange[] changes, CancellationToken cancellationToken)
+    {
+        if (changes.Length == 0 || await TryWrite(changes, cancellationToken))
+        {
+            return;
+        }
+
+        if (changes.Length == 1)
+        {
+            Conflicts++;
+            return;
+        }
+
+        await Write(changes[..(changes.Length / 2)], cancellationToken);
+        await Write(changes[(changes.Length / 2)..], cancellationToken);
+    }
+
+    private async Task<bool> TryWrite(RecoveryChange[] changes, CancellationToken cancellationToken)
+    {
+        var txn = new TxnRequest
+        {
+            Compare = { changes.Select(static change => new Compare { Key = change.Key, Target = Compare.Types.CompareTarget.Mod, ModRevision = change.ModRevision }) },
+            Success = { changes.Select(OperationOf) },
+        };
+        try
+        {
+            HasSent = true;
+            return (await server.Calls.Ask(UnaryMethods.Txn, txn, cancellationToken)).Succeeded;
+        }
+        catch (GranaryException exception) when (exception.Message == EtcdError.LeaseNotFound.Text
+            || (changes.Length > 1 && (exception.Message == EtcdError.TooManyOps.Text || exception.Message == EtcdError.RequestTooLarge.Text)))
+        {
+            return false;
+        }
+    }
+}

@@ -1,0 +1,63 @@
+using System.CommandLine;
+using System.Globalization;
+using System.Text.RegularExpressions;
+using Granary.Backup.Histories;
+using Granary.Backup.Restoring;
+using Granary.Hosting.Configuration;
+
+namespace Granary.Server.Backups;
+
+/// <summary>The options that select the point to restore.</summary>
+internal sealed partial class PointArguments
+{
+    /// <summary>How the help describes a time.</summary>
+    public const string TimeHelp = "RFC 3339, such as 2030-01-31T12:00:00Z, or a duration before now, such as 15m";
+
+    private readonly Option<long?> _revision = new("--to-revision") { Description = "The revision to restore. To undo a write, pass its revision minus 1.", HelpName = "N" };
+
+    private readonly Option<string> _time = new("--to-time")
+    {
+        Description = $"The time to restore: {TimeHelp}. Changes have times to the millisecond, by the leader's clock.",
+        HelpName = "TIME",
+    };
+
+    /// <summary>Parses a time. One without an offset is refused, because the wrong time zone would restore the wrong data.</summary>
+    /// <exception cref="SettingsException">The text is not a time, or is in the future.</exception>
+    public static DateTimeOffset ParseTime(string option, string text)
+    {
+        var now = TimeProvider.System.GetUtcNow();
+        if (Rfc3339().IsMatch(text) && DateTimeOffset.TryParse(text.ToUpperInvariant(), CultureInfo.InvariantCulture, out var time))
+        {
+            return time <= now ? time : throw new SettingsException($"{option}: {text} is in the future; it is now {RestorePoint.Format(now)}");
+        }
+
+        try
+        {
+            return now - FlagValues.Duration(text.TrimStart('-'));
+        }
+        catch (FormatException)
+        {
+            throw new SettingsException($"{option}: \"{text}\" is not a time with a time zone. Write {TimeHelp}");
+        }
+    }
+
+    public void AddTo(Command command)
+    {
+        command.Options.Add(_revision);
+        command.Options.Add(_time);
+    }
+
+    /// <summary>Whether the point depends on when the command runs.</summary>
+    public bool IsRelative(ParseResult parsed) => parsed.GetValue(_time) is { } time && !Rfc3339().IsMatch(time);
+
+    /// <exception cref="SettingsException">The options are invalid.</exception>
+    public RestoreTarget Read(ParseResult parsed) => (parsed.GetValue(_revision), parsed.GetValue(_time)) switch
+    {
+        (not null, not null) => throw new SettingsException("pass either --to-revision or --to-time"),
+        ( < 1, _) => throw new SettingsException("--to-revision must be at least 1"),
+        (var revision, var time) => new RestoreTarget(revision, time is null ? null : ParseTime(_time.Name, time)),
+    };
+
+    [GeneratedRegex(@"^[0-9]{4}-[0-9]{2}-[0-9]{2}[Tt ][0-9]{2}:[0-9]{2}(:[0-9]{2}(\.[0-9]+)?)?([Zz]|[+-][0-9]{2}:?[0-9]{2})$")]
+    private static partial Regex Rfc3339();
+}

@@ -1,0 +1,88 @@
+using System.Runtime.CompilerServices;
+using Granary.Client.Connections;
+using Granary.Mvcc.Evaluation;
+using Granary.Mvcc.Keys;
+using Granary.Protos;
+using Granary.Server.Commands;
+using Granary.Server.Import;
+using Granary.Storage.Replicas;
+
+namespace Granary.Server.Backups;
+
+/// <summary>Compares a range of keys in a restored copy with those in a running store, in bounded memory.</summary>
+/// <param name="server">The running store.</param>
+/// <param name="past">The restored copy.</param>
+/// <param name="keys">The keys to compare.</param>
+/// <param name="startRevision">The store's revision when the recovery started.</param>
+internal sealed class PrefixRecovery(RemoteServer server, Replica past, KeyRange keys, long startRevision)
+{
+    private const int MaxRememberedLeases = 100_000;
+
+    private readonly Dictionary<long, bool> _leases = [];
+
+    /// <summary>Whether keys that exist in the store are left alone.</summary>
+    public bool MissingOnly { get; init; }
+
+    /// <summary>Returns the store's cluster ID and revision, by a read that needs the permission for the keys.</summary>
+    public static async Task<ResponseHeader> HeaderOf(RemoteServer server, KeyRange keys, CancellationToken cancellationToken) =>
+        (await server.Calls.Ask(UnaryMethods.Range, new RangeRequest { Key = keys.Start, RangeEnd = keys.End, Limit = 1, KeysOnly = true }, cancellationToken)).Header;
+
+    /// <summary>The differences, in key order.</summary>
+    public async IAsyncEnumerable<RecoveryChange> Changes([EnumeratorCancellation] CancellationToken cancellationToken)
+    {
+        using var view = past.View();
+        using var cursor = view.Scan(keys, view.Revision);
+
+        // Each page is read at the latest revision, which cannot be compacted meanwhile.
+        await using var live = new KeyPages(server, keys).Read(revision: 0, cancellationToken).GetAsyncEnumerator(cancellationToken);
+        var (then, now) = (Next(cursor), await live.MoveNextAsync() ? live.Current : null);
+        while (then is not null || now is not null)
+        {
+            var order = then is null ? 1 : now is null ? -1 : KeyRange.Compare(then.Key, now.Key);
+            if (await Compare(order <= 0 ? then : null, order >= 0 ? now : null, cancellationToken) is { } change)
+            {
+                yield return change;
+            }
+
+            then = order <= 0 ? Next(cursor) : then;
+            now = order < 0 ? now : await live.MoveNextAsync() ? live.Current : null;
+        }
+    }
+
+    private static KeyValue? Next(IKeyValueCursor cursor)
+    {
+        var budget = int.MaxValue;
+        return cursor.MoveNext(ref budget) switch
+        {
+            CursorMove.Pair => cursor.Read(withValue: true),
+            CursorMove.End => null,
+            _ => Next(cursor),
+        };
+    }
+
+    private async ValueTask<RecoveryChange?> Compare(KeyValue? then, KeyValue? now, CancellationToken cancellationToken)
+    {
+        if (now is not null && (MissingOnly || (then?.Lease == now.Lease && then.Value.Equals(now.Value))))
+        {
+            return null;
+        }
+
+        var action = now?.ModRevision > startRevision ? RecoveryAction.Keep
+            : then is null ? RecoveryAction.Delete
+            : then.Lease != 0 && !await HasLease(then.Lease, cancellationToken) ? RecoveryAction.Skip
+            : now is null ? RecoveryAction.Create
+            : RecoveryAction.Update;
+        return new RecoveryChange(action, (then ?? now)!.Key, then, now?.ModRevision ?? 0);
+    }
+
+    private async ValueTask<bool> HasLease(long id, CancellationToken cancellationToken)
+    {
+        if (_leases.Count > MaxRememberedLeases)
+        {
+            _leases.Clear();
+        }
+
+        return _leases.TryGetValue(id, out var exists) ? exists
+            : _leases[id] = (await server.Calls.Ask(UnaryMethods.LeaseTimeToLive, new LeaseTimeToLiveRequest { ID = id }, cancellationToken)).TTL >= 0;
+    }
+}

@@ -1,0 +1,47 @@
+using Granary.Backup.Restoring;
+using Granary.Files;
+using Granary.Server.Commands;
+using Granary.Storage.Replicas;
+using Granary.Storage.Stores.Rocks;
+
+namespace Granary.Server.Backups;
+
+/// <summary>A point of a backup, restored into a temporary directory that is removed on disposal.</summary>
+internal sealed class RestoredCopy : IDisposable
+{
+    private Replica? _replica;
+
+    /// <param name="parent">The directory in which the temporary one is created.</param>
+    public RestoredCopy(string parent)
+    {
+        Directory = Path.Combine(Path.GetFullPath(parent), $"granary-restore-{Guid.NewGuid():N}");
+        PrivateFiles.CreateDirectory(Directory);
+    }
+
+    public string Directory { get; }
+
+    public Replica Replica => _replica ??= new Replica(new RocksStore(StoreOptions));
+
+    private RocksStoreOptions StoreOptions => Restore.StoreOptions(Path.Combine(Directory, "store"));
+
+    /// <summary>Runs a restore with progress bars, and reports its point on standard error.</summary>
+    public static async Task<RestoreResult> Run(BackupRestore restore, RocksStoreOptions store, string download, CancellationToken cancellationToken)
+    {
+        var result = await ConsoleProgress.Run(progress => Task.Run(() => restore.Into(store, download, progress.Begin, cancellationToken), cancellationToken));
+        foreach (var warning in result.Warnings)
+        {
+            await Console.Error.WriteLineAsync($"granary: warning: {warning}");
+        }
+
+        await Console.Error.WriteLineAsync($"granary: the point in the backup is {result.Point}");
+        return result;
+    }
+
+    public Task<RestoreResult> Fill(BackupRestore restore, CancellationToken cancellationToken) => Run(restore, StoreOptions, Path.Combine(Directory, "base.db"), cancellationToken);
+
+    public void Dispose()
+    {
+        _replica?.Dispose();
+        System.IO.Directory.Delete(Directory, recursive: true);
+    }
+}

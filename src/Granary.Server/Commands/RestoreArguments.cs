@@ -1,0 +1,48 @@
+using System.CommandLine;
+using Granary.Hosting.Configuration;
+
+namespace Granary.Server.Commands;
+
+/// <summary>The options that the restores of a snapshot and of a backup share.</summary>
+internal sealed class RestoreArguments
+{
+    private readonly Option<bool> _authDisabled = new("--auth-disabled")
+    {
+        Description = "Disable authentication in the restored data. Users and roles are kept, but every client has full access until it is enabled again.",
+    };
+
+    private readonly Option<ulong> _bump = new("--bump-revision")
+    {
+        Description = "Increase the revision by this amount. Choose more than the number of writes since the restored point, so that clients never see a revision twice. Requires --mark-compacted.",
+        HelpName = "N",
+    };
+
+    private readonly Option<bool> _mark = new("--mark-compacted") { Description = "Compact to the bumped revision: watches from older revisions are canceled, so their clients reload." };
+    private readonly RestoredMember _member = new();
+
+    public static Option<string> DataDirectoryOption(bool isRequired) =>
+        new("--data-dir") { Description = "The data directory to create. It must be new or empty.", HelpName = "DIR", Required = isRequired };
+
+    public void AddTo(Command command)
+    {
+        foreach (var option in (Option[])[_authDisabled, _bump, _mark])
+        {
+            command.Options.Add(option);
+        }
+
+        _member.AddTo(command);
+    }
+
+    /// <summary>Returns the values, the arguments to add to the serve command, and the settings of a member of a new cluster.</summary>
+    /// <exception cref="SettingsException">The flags contradict each other.</exception>
+    public (bool AuthDisabled, ulong BumpRevision, string ServeArguments, ServerOptions? Founder) Read(ParseResult parsed)
+    {
+        if (parsed.GetValue(_bump) > 0 != parsed.GetValue(_mark))
+        {
+            throw new SettingsException(parsed.GetValue(_mark) ? "--bump-revision is required with --mark-compacted" : "--mark-compacted is required with --bump-revision");
+        }
+
+        var (serving, founder) = _member.Check(parsed);
+        return (parsed.GetValue(_authDisabled), parsed.GetValue(_bump), serving, founder);
+    }
+}
