@@ -29,6 +29,7 @@ internal static class BenchCommand
         CompareCommand.CreateFailover(),
         CompareCommand.CreateCluster(),
         CompareCommand.CreateTenants(),
+        CompareCommand.CreateBackup(),
         CompareCommand.CreateLateness(),
         CompareCommand.CreateBudget(),
         CompareCommand.CreateClient(),

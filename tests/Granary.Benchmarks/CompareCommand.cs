@@ -134,6 +134,12 @@ internal static class CompareCommand
         MeasuringCommand.Create("tenants", "Measure what key ranges and rate limits isolate, and what ranges cost.", [], (parsed, quick, report, cancellationToken) =>
             new TenantComparison(TimeSpan.FromSeconds(quick ? 4 : 15), report).Run(cancellationToken));
 
+    public static Command CreateBackup() =>
+        MeasuringCommand.Create("backup", "Measure what a continuous backup costs, and how long a restore takes.", [], (parsed, quick, report, cancellationToken) =>
+            new BackupComparison(
+                new CompareOptions { Rounds = quick ? 1 : 15, Warmup = TimeSpan.FromSeconds(2), Duration = TimeSpan.FromSeconds(3), RestartKeys = quick ? 50_000 : 1_000_000 },
+                report).Run(cancellationToken));
+
     public static Command CreateBudget() =>
         MeasuringCommand.Create("budget", "Measure Granary's CPU time per request, by layer. It needs Linux perf.", [], (parsed, quick, report, cancellationToken) =>
         {

@@ -35,8 +35,8 @@ internal sealed class LoadedServer : IAsyncDisposable
 
     public Uri Endpoint => new(_server.Address);
 
-    public static async Task<LoadedServer> Start(Product product, Case work, KeySpace keys, CompareOptions options, CancellationToken cancellationToken) =>
-        new(await Server.Start(product, cancellationToken, Quota), work, keys, options);
+    public static async Task<LoadedServer> Start(Product product, Case work, KeySpace keys, CompareOptions options, CancellationToken cancellationToken, params string[] flags) =>
+        new(await Server.Start(product, cancellationToken, [Quota, .. flags]), work, keys, options);
 
     /// <summary>Measures one turn. Before the first, the server is filled with all keys and warmed up under the load.</summary>
     public async Task<LoadResult> Turn(CancellationToken cancellationToken)

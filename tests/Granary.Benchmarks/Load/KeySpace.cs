@@ -8,12 +8,12 @@ namespace Granary.Benchmarks.Load;
 internal sealed class KeySpace
 {
     // Different enough that no server gains by seeing the same value twice in a row.
-    private const int Values = 64;
+    private const int DefaultValues = 64;
 
     private readonly byte[] _firstKey;
-    private readonly ByteString[] _values = new ByteString[Values];
+    private readonly ByteString[] _values;
 
-    public KeySpace(int keys, int keyBytes, int valueBytes, int seed)
+    public KeySpace(int keys, int keyBytes, int valueBytes, int seed, int values = DefaultValues)
     {
         ArgumentOutOfRangeException.ThrowIfNegativeOrZero(keys);
         ArgumentOutOfRangeException.ThrowIfNegative(valueBytes);
@@ -27,7 +27,8 @@ internal sealed class KeySpace
 
         var random = new Random(seed);
         var value = new byte[valueBytes];
-        for (var i = 0; i < Values; i++)
+        _values = new ByteString[values];
+        for (var i = 0; i < values; i++)
         {
             random.NextBytes(value);
             _values[i] = ByteString.CopyFrom(value);
@@ -55,5 +56,5 @@ internal sealed class KeySpace
         return UnsafeByteOperations.UnsafeWrap(key);
     }
 
-    public ByteString Value(int index) => _values[index % Values];
+    public ByteString Value(int index) => _values[index % _values.Length];
 }
