@@ -71,7 +71,7 @@ public sealed class BackupRestore(BackupReader reader, History history, RestoreT
             reader.ReadBase(plan.Base, file, startPhase("fetching the base", plan.Base.Bytes), cancellationToken);
         }
 
-        using var store = new RocksStore(options);
+        using var store = new RocksStore(options with { ValueCacheBytes = RollForward.ValueCacheBytes });
         RestoredCounts loaded;
         using (var snapshot = SnapshotFile.Open(download))
         {
@@ -85,8 +85,16 @@ public sealed class BackupRestore(BackupReader reader, History history, RestoreT
         }
 
         using var replay = new RollForward(store, loaded);
-        var point = ApplyChanges(plan, replay, startPhase("applying changes", plan.Changes.Sum(static file => file.Bytes)), cancellationToken);
-        return (replay.Complete(BumpRevision, AuthDisabled, cancellationToken), point);
+        try
+        {
+            var point = ApplyChanges(plan, replay, startPhase("applying changes", plan.Changes.Sum(static file => file.Bytes)), cancellationToken);
+            return (replay.Complete(BumpRevision, AuthDisabled, cancellationToken), point);
+        }
+        catch (InvalidOperationException exception)
+        {
+            // Each object is intact by itself, so it is unknown which one is at fault.
+            throw new BackupException($"the change files do not continue {plan.Base.Name}: {exception.Message} Restore an earlier revision");
+        }
     }
 
     private RestorePoint ApplyChanges(RestorePlan plan, RollForward replay, Action<long> progress, CancellationToken cancellationToken)
@@ -96,29 +104,22 @@ public sealed class BackupRestore(BackupReader reader, History history, RestoreT
         {
             var (after, end) = (point.Index, history.EndOf(file));
             progress(file.Bytes);
-            try
+            foreach (var next in records.Where(next => next.Index > after && next.Index <= end))
             {
-                foreach (var next in records.Where(next => next.Index > after && next.Index <= end))
+                if (target.Includes(next.Revision, next.Time))
                 {
-                    if (target.Includes(next.Revision, next.Time))
-                    {
-                        replay.Apply(next.Record, next.Bytes, cancellationToken);
-                        point = new RestorePoint(next.Index, next.Revision, next.Time);
-                        continue;
-                    }
-
-                    if (target.Revision is not { } revision || revision == point.Revision)
-                    {
-                        return point;
-                    }
-
-                    replay.Apply(UpTo(revision, (CommitsRecord)next.Record), next.Bytes, cancellationToken);
-                    return new RestorePoint(next.Index, revision, next.Time);
+                    replay.Add(next.Record, next.Bytes, cancellationToken);
+                    point = new RestorePoint(next.Index, next.Revision, next.Time);
+                    continue;
                 }
-            }
-            catch (InvalidOperationException exception)
-            {
-                throw new BackupDamagedException(file, $"does not continue the objects before it: {exception.Message.TrimEnd('.')}");
+
+                if (target.Revision is not { } revision || revision == point.Revision)
+                {
+                    return point;
+                }
+
+                replay.Add(UpTo(revision, (CommitsRecord)next.Record), next.Bytes, cancellationToken);
+                return new RestorePoint(next.Index, revision, next.Time);
             }
         }
 
