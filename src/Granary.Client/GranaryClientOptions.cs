@@ -53,6 +53,17 @@ public sealed class GranaryClientOptions
     /// </summary>
     internal bool FailsFast { get; init; }
 
+    /// <summary>
+    /// Applies a connection string, such as <c>http://localhost:2379</c> or <c>Endpoints=https://a:2379,https://b:2379;UserName=app;Password=secret;CaFile=ca.pem</c>.
+    /// <c>CertificateFile</c>, <c>KeyFile</c> and the timeouts, in seconds, can be set too.
+    /// </summary>
+    /// <exception cref="ArgumentException">The connection string is invalid.</exception>
+    public void UseConnectionString(string connectionString)
+    {
+        ArgumentException.ThrowIfNullOrWhiteSpace(connectionString);
+        ClientSettings.Apply(this, connectionString);
+    }
+
     /// <exception cref="ArgumentException">An option is missing or invalid. The message names it.</exception>
     internal void Validate()
     {

@@ -1,3 +1,4 @@
+using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.DependencyInjection.Extensions;
 using Microsoft.Extensions.Diagnostics.HealthChecks;
@@ -22,6 +23,22 @@ public static class GranaryClientExtensions
         services.Configure(configure);
         services.TryAddSingleton<IGranaryClient>(static provider => new GranaryClient(provider.GetRequiredService<IOptions<GranaryClientOptions>>().Value));
         return services;
+    }
+
+    /// <summary>Registers an <see cref="IGranaryClient"/> as a singleton, with the options of <see cref="GranaryClientOptions.UseConnectionString"/>.</summary>
+    public static IServiceCollection AddGranaryClient(this IServiceCollection services, string connectionString)
+    {
+        ArgumentException.ThrowIfNullOrWhiteSpace(connectionString);
+        return services.AddGranaryClient(options => options.UseConnectionString(connectionString));
+    }
+
+    /// <summary>Registers an <see cref="IGranaryClient"/> as a singleton, with options from a configuration section.</summary>
+    /// <param name="services">The services.</param>
+    /// <param name="section">A section with the settings of a connection string, or with a whole one as its value or as <c>ConnectionString</c>.</param>
+    public static IServiceCollection AddGranaryClient(this IServiceCollection services, IConfiguration section)
+    {
+        ArgumentNullException.ThrowIfNull(section);
+        return services.AddGranaryClient(options => ClientSettings.Apply(options, section));
     }
 
     /// <summary>Adds a health check that is healthy while the store responds to a linearizable read.</summary>
