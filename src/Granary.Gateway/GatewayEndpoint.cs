@@ -11,7 +11,7 @@ namespace Granary.Gateway;
 /// <summary>Serves the paths under /v3, by POST or over a WebSocket, and rejects unknown ones.</summary>
 internal sealed class GatewayEndpoint
 {
-    // A single-message body must arrive at a minimum rate. A streaming body may be idle for days.
+    // A streaming body has no minimum, because it may be idle for days.
     private static readonly MinDataRate SlowestBody = new(bytesPerSecond: 240, gracePeriod: TimeSpan.FromSeconds(5));
 
     private readonly GatewayRoutes _routes;
@@ -28,6 +28,15 @@ internal sealed class GatewayEndpoint
             http => http.WebSockets.IsWebSocketRequest ? WebSocketCall.Run(http, Call) : Post(http), Options.Create(new WebSocketOptions()), loggers);
     }
 
+    /// <summary>Makes a body that holds one message arrive at a minimum rate.</summary>
+    public static void LimitBodyTime(HttpContext http)
+    {
+        if (!HttpProtocol.IsHttp2(http.Request.Protocol) && http.Features.Get<IHttpMinRequestBodyDataRateFeature>() is { } rate)
+        {
+            rate.MinDataRate = SlowestBody;
+        }
+    }
+
     public Task Serve(HttpContext http) => _upgrades.Invoke(http);
 
     private Task Post(HttpContext http)
@@ -38,9 +47,9 @@ internal sealed class GatewayEndpoint
             return GatewayErrors.Write(http.Response, StatusCode.Unimplemented, "Method Not Allowed");
         }
 
-        if (method is { Descriptor.IsClientStreaming: false } && !HttpProtocol.IsHttp2(http.Request.Protocol) && http.Features.Get<IHttpMinRequestBodyDataRateFeature>() is { } rate)
+        if (method is { Descriptor.IsClientStreaming: false })
         {
-            rate.MinDataRate = SlowestBody;
+            LimitBodyTime(http);
         }
 
         return Call(new JsonExchange(http, http.Request.BodyReader, new HttpResponder(http), Token: null, http.RequestAborted));

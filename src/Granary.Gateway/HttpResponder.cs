@@ -6,19 +6,11 @@ namespace Granary.Gateway;
 /// <summary>Delivers a call's responses in an HTTP response, one line for each response of a stream.</summary>
 internal sealed class HttpResponder(HttpContext http) : IJsonResponder
 {
-    // Kestrel copies each write, and retains the memory for it.
-    private const int ChunkBytes = 64 << 10;
-
-    public async Task Write(ReadOnlyMemory<byte> json)
+    public Task Write(ReadOnlyMemory<byte> json)
     {
         SetHeaders();
         http.Response.ContentLength = json.Length;
-        for (var at = 0; at < json.Length; at += ChunkBytes)
-        {
-            var sending = http.Response.Body.WriteAsync(json.Slice(at, Math.Min(ChunkBytes, json.Length - at)), http.RequestAborted).AsTask();
-            await LargeResponses.WaitForChunk(sending, http);
-            await sending;
-        }
+        return LargeResponses.Write(json, http);
     }
 
     public async Task WriteResult(ReadOnlyMemory<byte> json, CancellationToken cancellationToken)

@@ -10,7 +10,21 @@ namespace Granary.Gateway;
 /// </summary>
 internal static class LargeResponses
 {
+    // Kestrel copies each write, and retains the memory for it.
+    private const int ChunkBytes = 64 << 10;
+
     private static readonly TimeSpan WaitTimeout = TimeSpan.FromSeconds(20);
+
+    /// <summary>Writes a whole response body.</summary>
+    public static async Task Write(ReadOnlyMemory<byte> body, HttpContext http)
+    {
+        for (var at = 0; at < body.Length; at += ChunkBytes)
+        {
+            var sending = http.Response.Body.WriteAsync(body.Slice(at, Math.Min(ChunkBytes, body.Length - at)), http.RequestAborted).AsTask();
+            await WaitForChunk(sending, http);
+            await sending;
+        }
+    }
 
     /// <summary>
     /// Waits until a chunk has been written. A client that reads nothing for a long time is disconnected if other responses are waiting for memory.

@@ -2,6 +2,7 @@ using System.Diagnostics.Metrics;
 using Granary.Api;
 using Granary.Api.Services;
 using Granary.Gateway;
+using Granary.Gateway.PlainKeys;
 using Granary.Grains.Replication;
 using Granary.Hosting.Configuration;
 using Granary.Hosting.GrpcTransport;
@@ -88,6 +89,7 @@ internal static class WebComposition
         builder.Services.AddSingleton<HealthMetrics>();
         builder.Services.AddSingleton<HealthEndpoints>();
         builder.Services.AddSingleton<GatewayEndpoint>();
+        builder.Services.AddSingleton<PlainKeysEndpoint>();
         builder.Services.AddGranaryApi(options.Api);
         GrpcEndpoint.Register(builder.Services, options);
         builder.Services.AddGranaryTracing(options.Tracing);
@@ -120,6 +122,7 @@ internal static class WebComposition
             services.GetRequiredService<GrpcEndpoint>().Serve,
             metrics.Build(),
             options.EnableGrpcGateway ? services.GetRequiredService<GatewayEndpoint>().Serve : null,
+            options.EnableGrpcGateway ? services.GetRequiredService<PlainKeysEndpoint>().Serve : null,
             options.EnableConsole ? http => services.GetRequiredService<ConsoleEndpoint>().Serve(http) : null);
         return new HttpFront(handlers, services.GetRequiredService<HealthEndpoints>(), options, () => replica.State.Auth.IsEnabled, services.GetRequiredService<ILogger<HttpFront>>());
     }

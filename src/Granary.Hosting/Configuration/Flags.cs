@@ -229,7 +229,7 @@ internal static class Flags
         ]),
         new("HTTP and console",
         [
-            new("enable-grpc-gateway", "", "Serve the JSON API under /v3 (default: true).",
+            new("enable-grpc-gateway", "", "Serve the JSON API under /v3, and plain keys under /kv/ (default: true).",
                 (o, v) => o with { EnableGrpcGateway = FlagValues.Bool(v) }),
             new("enable-console", "", "Serve the web console at /console. It needs --enable-grpc-gateway (default: true).",
                 (o, v) => o with { EnableConsole = FlagValues.Bool(v) }, IsOwn: true),

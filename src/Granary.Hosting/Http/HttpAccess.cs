@@ -1,4 +1,5 @@
 using Granary.Gateway;
+using Granary.Gateway.PlainKeys;
 using Granary.Hosting.Configuration;
 using Granary.Hosting.Listening;
 using Granary.Hosting.Tls;
@@ -56,7 +57,7 @@ internal sealed class HttpAccess(ServerOptions options, Func<bool> isAuthOn)
 
         // Gateway calls do not carry the client certificate, so its holder would wrongly expect to act as the certificate's user.
         if (context.Features.Get<CertificateUser>()?.Name is { Length: > 0 } && isAuthOn()
-            && (GatewayRoutes.Owns(context.Request.Path.Value!) || context.Request.Path == ChildrenEndpoint.FullPath))
+            && (IsApi(context.Request.Path.Value!) || context.Request.Path == ChildrenEndpoint.FullPath))
         {
             await PlainText.Write(
                 context,
@@ -73,6 +74,11 @@ internal sealed class HttpAccess(ServerOptions options, Func<bool> isAuthOn)
             headers.AccessControlAllowOrigin = allowed;
             headers.AccessControlAllowMethods = "POST, GET, OPTIONS, PUT, DELETE";
             headers.AccessControlAllowHeaders = "accept, content-type, authorization";
+            if (PlainKeysEndpoint.Owns(context.Request.Path.Value!))
+            {
+                headers.AccessControlAllowHeaders += ", if-match, if-none-match, last-event-id";
+                headers.AccessControlExposeHeaders = $"etag, {KeyResponses.RevisionHeader}";
+            }
         }
 
         if (HttpMethods.IsOptions(context.Request.Method))
@@ -105,9 +111,11 @@ internal sealed class HttpAccess(ServerOptions options, Func<bool> isAuthOn)
         }
     }
 
-    // A gateway WebSocket starts as a GET.
+    private static bool IsApi(string path) => GatewayRoutes.Owns(path) || PlainKeysEndpoint.Owns(path);
+
+    // A gateway WebSocket starts as a GET, and a GET under /kv/ reads keys.
     private static bool MayChange(HttpRequest request) =>
-        GatewayRoutes.Owns(request.Path.Value!) || GrainDashboardEndpoint.IsAsked(request.Path.Value!) || !(HttpMethods.IsGet(request.Method) || HttpMethods.IsHead(request.Method));
+        IsApi(request.Path.Value!) || GrainDashboardEndpoint.IsAsked(request.Path.Value!) || !(HttpMethods.IsGet(request.Method) || HttpMethods.IsHead(request.Method));
 
     // An origin is a scheme and a host, with its port unless that is the scheme's.
     private static bool IsOf(string origin, string? host) =>

@@ -1,6 +1,7 @@
 using System.Diagnostics;
 using Granary.Api.Calls;
 using Granary.Gateway;
+using Granary.Gateway.PlainKeys;
 using Granary.Hosting.Configuration;
 using Granary.Hosting.GrpcTransport;
 using Granary.Hosting.Health;
@@ -22,6 +23,7 @@ internal sealed partial class HttpFront
     private readonly HeldHeaders _headers = new();
     private readonly HealthEndpoints _health;
     private readonly RequestDelegate? _gateway;
+    private readonly RequestDelegate? _plainKeys;
     private readonly RequestDelegate? _console;
 
     /// <param name="handlers">The handlers of the enabled parts.</param>
@@ -31,7 +33,7 @@ internal sealed partial class HttpFront
     /// <param name="logger">Receives unexpected errors.</param>
     public HttpFront(HttpHandlers handlers, HealthEndpoints health, ServerOptions options, Func<bool> isAuthEnabled, ILogger logger)
     {
-        (_grpc, _metrics, _gateway, _console) = handlers;
+        (_grpc, _metrics, _gateway, _plainKeys, _console) = handlers;
         _health = health;
         _options = options;
         _access = new HttpAccess(options, isAuthEnabled);
@@ -102,6 +104,8 @@ internal sealed partial class HttpFront
 
     private RequestDelegate Find(string path, ListenerPurpose purpose) =>
         purpose.HasFlag(ListenerPurpose.Http) && GatewayRoutes.Owns(path) && _gateway is not null ? _gateway
+        : purpose.HasFlag(ListenerPurpose.Http) && PlainKeysEndpoint.Owns(path) && _plainKeys is not null ? _plainKeys
+        : purpose.HasFlag(ListenerPurpose.Http) && path == PlainKeysEndpoint.DocumentPath && _plainKeys is not null ? PlainKeysEndpoint.ServeDocument
         : purpose.HasFlag(ListenerPurpose.Http) && path == "/version" ? VersionEndpoint.Serve
         : purpose.HasFlag(ListenerPurpose.Http) && ConsoleEndpoint.Owns(path) && _console is not null ? _console
         : purpose.HasFlag(ListenerPurpose.Http) && path == "/" && _console is not null ? ConsoleEndpoint.RedirectBrowser

@@ -1,0 +1,96 @@
+using System.Buffers;
+using System.Text;
+using Google.Protobuf;
+using Granary.Api.Calls;
+using Granary.Grains.Watches;
+using Granary.Mvcc.Errors;
+using Granary.Protos;
+using Granary.Storage.Replicas;
+using Grpc.Core;
+
+namespace Granary.Gateway.PlainKeys;
+
+/// <summary>One watch as server-sent events. It supplies the watch's requests, and formats its responses.</summary>
+/// <remarks>
+/// An event ID is a revision that has been sent completely. Only the last event of a revision has one, so a client that reconnects in the middle of a txn
+/// receives that txn again and misses nothing.
+/// </remarks>
+internal sealed class EventStream(HttpContext http, WatchCreateRequest create, Replica replica) : IRequestStream<IMessage>, IResponseStream<IMessage>
+{
+    private const int EventsPerFlush = 256;
+
+    // Proxies close idle connections, often after a minute. The response also advances the event ID, so that a compaction does not overtake an idle client.
+    private static readonly TimeSpan ProgressInterval = TimeSpan.FromSeconds(15);
+
+    private static readonly EtcdError[] Refusals = [EtcdError.UserEmpty, EtcdError.InvalidAuthToken, EtcdError.AuthOldRevision, EtcdError.PermissionDenied];
+
+    private bool _isCreated;
+
+    public IMessage Current { get; private set; } = new WatchRequest { CreateRequest = create };
+
+    /// <summary>Ends a stream that has started with an event that describes the error.</summary>
+    public static async Task WriteError(HttpResponse response, EtcdError error) =>
+        await response.BodyWriter.WriteAsync((byte[])[.. "event: failure\ndata: "u8, .. GatewayErrors.Body(error.Code, error.Text), .. "\n\n"u8]);
+
+    public async Task<bool> MoveNext(CancellationToken cancellationToken)
+    {
+        if (_isCreated)
+        {
+            await Task.Delay(ProgressInterval, cancellationToken);
+            Current = new WatchRequest { ProgressRequest = new WatchProgressRequest() };
+        }
+
+        return _isCreated = true;
+    }
+
+    public async Task Write(IMessage response, bool flush, CancellationToken cancellationToken)
+    {
+        var watched = (WatchResponse)response;
+        EtcdException.ThrowIf(ErrorOf(watched));
+        if (watched.Created)
+        {
+            http.Response.ContentType = "text/event-stream";
+            http.Response.Headers["X-Accel-Buffering"] = "no";
+        }
+
+        var events = watched.Events;
+        if (events.Count == 0)
+        {
+            WriteId(watched.Created && create.StartRevision > 0 ? create.StartRevision - 1 : Math.Max(watched.Header.Revision, create.StartRevision - 1));
+        }
+
+        for (var i = 0; i < events.Count; i++)
+        {
+            var keyValue = events[i].Kv;
+            http.Response.BodyWriter.Write(events[i].Type == Event.Types.EventType.Put ? "event: put\ndata: "u8 : "event: delete\ndata: "u8);
+            http.Response.BodyWriter.Write(KeyResponses.Json(writer => KeyResponses.WriteKeyValue(writer, keyValue)).Span);
+            WriteId(i + 1 == events.Count || events[i + 1].Kv.ModRevision != keyValue.ModRevision ? keyValue.ModRevision : null);
+            if ((i + 1) % EventsPerFlush == 0)
+            {
+                await Flush(cancellationToken);
+            }
+        }
+
+        await Flush(cancellationToken);
+    }
+
+    // A compacted start is detected before the stream begins: a browser would reconnect for ever after a status of 200.
+    private EtcdError? ErrorOf(WatchResponse response) =>
+        response.CompactRevision != 0 || (response is { Created: true, Canceled: false } && create.StartRevision > 0 && create.StartRevision < replica.State.CompactedRevision) ? EtcdError.Compacted
+        : response.Canceled ? Array.Find(Refusals, error => WatchAccess.Reason(error) == response.CancelReason) ?? new EtcdError(StatusCode.Aborted, response.CancelReason)
+        : null;
+
+    private void WriteId(long? revision) => Encoding.ASCII.GetBytes(revision is null ? "\n" : FormattableString.Invariant($"id: {revision}\n\n"), http.Response.BodyWriter);
+
+    private async Task Flush(CancellationToken cancellationToken)
+    {
+        try
+        {
+            await http.Response.BodyWriter.FlushAsync(cancellationToken);
+        }
+        catch (IOException exception)
+        {
+            throw new CallerDisconnectedException(exception);
+        }
+    }
+}
