@@ -83,7 +83,7 @@ internal static class WebComposition
 
         if (options.EnableConsole)
         {
-            builder.Services.AddGranaryConsole(new ConsoleOptions(options.ConsoleReadOnly, options.EnableGrpcGateway, options.EnableGrainDashboard));
+            builder.Services.AddGranaryConsole(new ConsoleOptions(options.ConsoleReadOnly, options.EnableGrpcGateway, options.EnableGrainDashboard, options.Name));
         }
 
         builder.Services.AddSingleton<HealthMetrics>();

@@ -105,7 +105,6 @@ public sealed class ViewsTests(Browser browser) : ConsoleTest(browser)
         var lease = await Client.GrantLeaseAsync(TimeSpan.FromMinutes(10), cancellationToken: Stop);
         await Client.PutAsync("held", "by a lease", new PutOptions { LeaseId = lease.Id }, cancellationToken: Stop);
         var page = await Open("#/leases");
-        await page.GetByRole(AriaRole.Button, new PageGetByRoleOptions { NameRegex = new Regex("^Show the keys") }).ClickAsync();
         await page.GetByRole(AriaRole.Link, new PageGetByRoleOptions { Name = "held" }).ClickAsync();
         await Assertions.Expect(page.GetByText(new Regex("of 10 min 0 s left"))).ToBeVisibleAsync();
         await page.GoBackAsync();
@@ -140,6 +139,8 @@ public sealed class ViewsTests(Browser browser) : ConsoleTest(browser)
         var page = await Open("#/cluster");
         await Assertions.Expect(page.GetByRole(AriaRole.Row).Nth(1)).ToContainTextAsync("leader");
         await Assertions.Expect(page.GetByRole(AriaRole.Cell, new() { Name = "none", Exact = true })).ToBeVisibleAsync();
+        await Assertions.Expect(Button(page, "Compact")).ToBeDisabledAsync();
+        await page.GetByLabel("Revision", new PageGetByLabelOptions { Exact = true }).FillAsync("3");
         await Button(page, "Compact").ClickAsync();
         await Button(Dialog(page), "Compact").ClickAsync();
         await Assertions.Expect(Dialog(page)).ToHaveCountAsync(0);

@@ -1,3 +1,4 @@
+using System.Text.Json;
 using Granary.Api;
 using Granary.Gateway;
 using Granary.WebConsole.GrainDashboard;
@@ -43,7 +44,9 @@ internal sealed class ConsoleEndpoint
         _dashboard = dashboard;
         _history = history;
         _children = children;
-        _settings = $$"""{"readOnly":{{Json(options.IsReadOnly)}},"version":"{{ProductVersion.Granary}}","grainDashboard":{{Json(dashboard is not null)}}}""";
+        _settings = $$"""
+            {"readOnly":{{Json(options.IsReadOnly)}},"version":"{{ProductVersion.Granary}}","name":"{{JsonEncodedText.Encode(options.Name)}}","grainDashboard":{{Json(dashboard is not null)}}}
+            """;
         _missing = !options.HasGateway ? "The console needs the JSON gateway, which is disabled: start the server without --enable-grpc-gateway=false."
             : !_files.ContainsKey(Index) ? "This server was built without the console. Install Node.js (20.19, 22.12 or newer) and npm where it is built, and build it again."
             : null;

@@ -5,6 +5,7 @@ import { SignInDialog } from './access/SignInDialog';
 import { audience, isLost, session, settings, signOut } from './api/client';
 import { ChartsView } from './charts/ChartsView';
 import { ClusterView } from './cluster/ClusterView';
+import { ServerHealth } from './cluster/Health';
 import { KeysView } from './keys/KeysView';
 import { LeasesView } from './leases/LeasesView';
 import { LocksView } from './leases/LocksView';
@@ -80,6 +81,7 @@ export function App() {
           ))}
         </nav>
         <span class="spread" />
+        <ServerHealth />
         {readOnly && <span class="badge">read-only</span>}
         {isAsked && (
           <button type="button" class="small" onClick={() => session.set({ ...session.value, isAnswering: true })}>

@@ -37,13 +37,15 @@ export interface Session {
 export interface Settings {
   readOnly: boolean;
   version: string;
+  /** The member's name. */
+  name: string;
   /** Whether the server has Orleans' dashboard beside the console. */
   grainDashboard: boolean;
 }
 
 export const isLost = new Store(false);
 export const session = new Store<Session>({ user: null, isAsked: false, isAnswering: false });
-export const settings = new Store<Settings>({ readOnly: false, version: '', grainDashboard: false });
+export const settings = new Store<Settings>({ readOnly: false, version: '', name: '', grainDashboard: false });
 
 /** Grows when everything that is shown should be asked for again: the server is back, or who was there has signed in again. */
 export const epoch = new Store(0);

@@ -68,7 +68,7 @@ export function Chart({ title, lines, format, isBytes, history, minutes, at, onP
         </svg>
         <div class="hours" aria-hidden="true">
           <span>{minutes} min ago</span>
-          <span>{minutes / 2}</span>
+          <span>{minutes / 2} min ago</span>
           <span>now</span>
         </div>
       </div>

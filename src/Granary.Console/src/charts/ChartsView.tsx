@@ -43,13 +43,16 @@ const charts: readonly Drawn[] = [
   },
 ];
 
+// A server that has just started has less than an hour to show.
+const minutesOf = ({ times }: History): number => [5, 15, 30].find((one) => times.at(-1)! - times[0]! <= one * minute) ?? 60;
+
 /** The last hour of the server that the page came from, in charts that go on by themselves. */
 export function ChartsView() {
   const { value: history, error } = useHistory();
   return (
     <div class="page">
       <div class="bar">
-        <h2>Last hour</h2>
+        <h2>Last {history && history.times.length > 0 && minutesOf(history) < 60 ? `${minutesOf(history)} minutes` : 'hour'}</h2>
         <span class="quiet">on this server</span>
       </div>
       <Failure error={error instanceof ApiError && error.isDenied ? new Error('The root role is required to view the statistics of this server.') : error} />
@@ -66,8 +69,7 @@ function Charts({ history }: { history: History }) {
   const isAt = (time: number | null): number => (time === null ? -1 : times.findIndex((one) => one >= time));
   const [pointedAt, chosenAt] = [isAt(pointed), isAt(chosen)];
   const at = pointedAt >= 0 ? pointedAt : chosenAt >= 0 ? chosenAt : last;
-  // What a server that is young has not seen is not drawn.
-  const minutes = [5, 15, 30].find((one) => times[last]! - times[0]! <= one * minute) ?? 60;
+  const minutes = minutesOf(history);
   const terms = series.term.filter((term) => term !== null);
   const changes = Math.max(...terms) - Math.min(...terms);
   const moment = at === last ? 'now' : new Date(times[at]!).toLocaleTimeString();

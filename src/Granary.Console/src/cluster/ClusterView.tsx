@@ -43,12 +43,13 @@ export function ClusterView() {
   return (
     <div class="page">
       <PageHead title="Cluster" onRefresh={reload}>
-        <a href={link('charts')}>Charts for the last hour</a>
+        <a href={link('charts')}>Charts of this server</a>
         <GrainDashboard />
       </PageHead>
       <Failure error={error} />
       {value && (
         <>
+          <HealthLine status={value.status} members={value.members} />
           <Alarms alarms={value.alarms} onDisarmed={reload} />
           <Members members={value.members} status={value.status} onMoved={reload} />
           <ThisServer status={value.status} />
@@ -69,6 +70,17 @@ function GrainDashboard() {
       Orleans dashboard (new tab)
     </a>
   ) : null;
+}
+
+function HealthLine({ status, members }: { status: Status; members: Member[] }) {
+  const leader = members.find((member) => member.ID === status.leader);
+  return status.errors?.length ? (
+    <p class="failure">This server is unhealthy: {status.errors.map((text) => text.trim()).join('; ')}.</p>
+  ) : (
+    <p class="good">
+      This server is healthy. The leader is <bdi>{leader?.name ?? memberName(status.leader)}</bdi>, and there are no alarms.
+    </p>
+  );
 }
 
 function Alarms({ alarms, onDisarmed }: { alarms: Alarm[]; onDisarmed: () => void }) {
@@ -213,17 +225,11 @@ function ThisServer({ status }: { status: Status }) {
     ['Applied index', number(String(applied))],
     ['Apply lag', number(String(index - applied))],
     ['Database', `${bytes(size)}, ${bytes(inUse)} in use`],
-    ['Quota', quota > 0 ? `${bytes(quota)}, ${((size / quota) * 100).toFixed(1)} % used` : 'none'],
   ];
   return (
     <section aria-labelledby="here">
       <h3 id="here">This server</h3>
       <p class="quiet">These statistics describe the server that serves this page. Each member has its own console.</p>
-      {status.errors?.map((text) => (
-        <p key={text} class="failure">
-          {text}
-        </p>
-      ))}
       <dl class="facts wide">
         {facts.map(([name, fact]) => (
           <div key={name}>
@@ -232,7 +238,16 @@ function ThisServer({ status }: { status: Status }) {
           </div>
         ))}
       </dl>
-      {quota > 0 && <meter class="quota" min={0} max={quota} low={quota * 0.8} high={quota * 0.95} optimum={0} value={size} aria-label="Quota usage" />}
+      {quota > 0 ? (
+        <label class="field">
+          <span>
+            Quota: {bytes(size)} of {bytes(quota)} used ({((size / quota) * 100).toFixed(1)} %). At the limit, writes that need space are rejected.
+          </span>
+          <meter class="quota" min={0} max={quota} low={quota * 0.8} high={quota * 0.95} optimum={0} value={size} />
+        </label>
+      ) : (
+        <p class="quiet">There is no quota.</p>
+      )}
     </section>
   );
 }

@@ -49,13 +49,13 @@ function SnapshotCard({ revision }: { revision: string }) {
 }
 
 function CompactionCard({ revision, onDone }: { revision: string; onDone: () => void }) {
-  const [written, setWritten] = useState(revision);
+  const [written, setWritten] = useState('');
   const [isPhysical, setPhysical] = useState(true);
   const [isAsking, setAsking] = useState(false);
   return (
     <div class="card">
       <h4>Compaction</h4>
-      <p>Discards the history before a revision.</p>
+      <p>Permanently discards the history before a revision. The latest revision is {revision}.</p>
       <label class="pair">
         <span>Revision</span>
         <input class="revision" inputMode="numeric" value={written} onInput={(event) => setWritten(event.currentTarget.value)} />

@@ -1,30 +1,45 @@
-import { useState } from 'preact/hooks';
+import { useMemo, useState } from 'preact/hooks';
 import { fromHex, fromText, hexDump, parse, show, toHex, toText, type Bytes } from '../api/bytes';
 import { putIfUnchanged, type KeyValue } from '../api/keys';
 import { announce } from '../ui/Announcer';
 import { Dialog, Failure, useAction } from '../ui/Dialog';
+import { parseExactly, syntaxErrorOf } from './json';
 
 // Each line of digits has 32 bytes.
 const spacedHex = (bytes: Bytes): string => toHex(bytes).replace(/.{64}/g, '$&\n');
 
-function bytesOf(written: string, isHex: boolean): Bytes {
-  const bytes = isHex ? fromHex(written) : fromText(written);
+function bytesOf({ text, isHex, hasCrlf }: Written): Bytes {
+  const bytes = isHex ? fromHex(text) : fromText(hasCrlf ? text.replaceAll('\n', '\r\n') : text);
   if (bytes === null) {
     throw new Error('The value must consist of pairs of hex digits.');
   }
   return bytes;
 }
 
+/** Why a value that was JSON, or starts like JSON, is not valid; null if there is nothing to warn about. */
+function jsonErrorOf(text: string, wasJson: boolean): string | null {
+  return text !== '' && (wasJson || /^\s*(\{|\[\s*(["{[]|-?[\d.]+\s*,|true|false|null))/.test(text)) ? syntaxErrorOf(text) : null;
+}
+
+function JsonWarning({ error }: { error: string | null }) {
+  return error === null ? null : <p class="failure">This is not valid JSON: {error}</p>;
+}
+
 /** A value as it stands in a text field. */
 interface Written {
   text: string;
   isHex: boolean;
+  /** Whether each line break of the text stands for CRLF. */
+  hasCrlf?: boolean;
 }
 
 function writtenOf(value: Bytes): Written {
   const text = toText(value);
-  // A page's text fields know one kind of line end: whatever has another is written in hex.
-  return text === null || text.includes('\r') || text.includes('\0') ? { text: spacedHex(value), isHex: true } : { text, isHex: false };
+  const hasCrlf = text !== null && text.includes('\r\n');
+  // A text field turns every line break into LF. Mixed line breaks could not be restored, so they are edited in hex.
+  return text === null || text.includes('\0') || /\r(?!\n)/.test(text) || (hasCrlf && /(?<!\r)\n/.test(text))
+    ? { text: spacedHex(value), isHex: true }
+    : { text: text.replaceAll('\r\n', '\n'), isHex: false, hasCrlf };
 }
 
 interface EditDialogProps {
@@ -38,9 +53,11 @@ interface EditDialogProps {
 export function EditDialog({ pair, onClose, onWritten }: EditDialogProps) {
   const [written, setWritten] = useState(() => writtenOf(pair.value));
   const [theirs, setTheirs] = useState<KeyValue | null | undefined>(undefined);
+  const wasJson = useMemo(() => parseExactly(toText(pair.value) ?? '') !== undefined, [pair]);
+  const jsonError = written.isHex && !wasJson ? null : jsonErrorOf(written.isHex ? (toText(fromHex(written.text) ?? '') ?? '') : written.text, wasJson);
   const based = theirs === undefined ? pair.modRevision : (theirs?.modRevision ?? '0');
   const { run, isBusy, error } = useAction(async () => {
-    const outcome = await putIfUnchanged(pair.key, bytesOf(written.text, written.isHex), based);
+    const outcome = await putIfUnchanged(pair.key, bytesOf(written), based);
     onWritten();
     if (outcome.isDone) {
       announce(`Saved at revision ${outcome.revision}`);
@@ -53,7 +70,7 @@ export function EditDialog({ pair, onClose, onWritten }: EditDialogProps) {
     <Dialog title={<>Edit <bdi>{show(pair.key)}</bdi></>} onClose={onClose} isWide isWritten={written.text !== writtenOf(pair.value).text}>
       {theirs !== undefined && <Faster theirs={theirs} />}
       <label class="field">
-        <span>{written.isHex ? 'Value (hex)' : 'Value'}</span>
+        <span>{written.isHex ? 'Value (hex)' : written.hasCrlf ? 'Value (line breaks are saved as CRLF)' : 'Value'}</span>
         <textarea
           rows={14}
           spellcheck={false}
@@ -63,6 +80,7 @@ export function EditDialog({ pair, onClose, onWritten }: EditDialogProps) {
           onInput={(event) => setWritten({ ...written, text: event.currentTarget.value })}
         />
       </label>
+      <JsonWarning error={jsonError} />
       <Failure error={error} />
       <footer>
         {theirs && (
@@ -75,7 +93,7 @@ export function EditDialog({ pair, onClose, onWritten }: EditDialogProps) {
           {isBusy ? 'Close' : 'Cancel'}
         </button>
         <button type="button" class="primary" disabled={isBusy} onClick={run}>
-          {theirs === undefined ? 'Save' : 'Overwrite'}
+          {`${theirs === undefined ? 'Save' : 'Overwrite'}${jsonError === null ? '' : ' anyway'}`}
         </button>
       </footer>
     </Dialog>
@@ -106,6 +124,7 @@ interface CreateDialogProps {
 export function CreateDialog({ prefix, onClose, onCreated }: CreateDialogProps) {
   const [name, setName] = useState(show(prefix));
   const [value, setValue] = useState('');
+  const jsonError = jsonErrorOf(value, false);
   const { run, isBusy, error } = useAction(async () => {
     const key = parse(name);
     if (key === '') {
@@ -127,13 +146,14 @@ export function CreateDialog({ prefix, onClose, onCreated }: CreateDialogProps) 
         <span>Value</span>
         <textarea rows={10} spellcheck={false} dir="auto" value={value} onInput={(event) => setValue(event.currentTarget.value)} />
       </label>
+      <JsonWarning error={jsonError} />
       <Failure error={error} />
       <footer>
         <button type="button" onClick={onClose}>
           {isBusy ? 'Close' : 'Cancel'}
         </button>
         <button type="button" class="primary" disabled={isBusy} onClick={run}>
-          Create
+          {jsonError === null ? 'Create' : 'Create anyway'}
         </button>
       </footer>
     </Dialog>

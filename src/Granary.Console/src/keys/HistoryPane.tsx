@@ -5,7 +5,7 @@ import { get, type KeyValue } from '../api/keys';
 import { Failure } from '../ui/Dialog';
 import { bytes, plural } from '../ui/format';
 import { diff, folded } from './diff';
-import { parseExactly } from './json';
+import { indented, parseExactly } from './json';
 
 const page = 20;
 const mostCompared = 200_000;
@@ -145,5 +145,5 @@ function textOf(value: Bytes | null, other: Bytes | null): string {
     return hexDump(own);
   }
   const json = parseExactly(text);
-  return json === undefined ? text : JSON.stringify(json, null, 2);
+  return json === undefined ? text : indented(json);
 }

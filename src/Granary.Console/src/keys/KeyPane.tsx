@@ -117,7 +117,7 @@ function Facts({ pair, onRevision }: { pair: KeyValue; onRevision: (revision: st
   return (
     <dl class="facts">
       <div>
-        <dt>Modified at</dt>
+        <dt>Modified at revision</dt>
         <dd>
           <button type="button" class="linklike" title="View the tree at this revision" onClick={() => onRevision(pair.modRevision)}>
             {pair.modRevision}
@@ -125,7 +125,7 @@ function Facts({ pair, onRevision }: { pair: KeyValue; onRevision: (revision: st
         </dd>
       </div>
       <div>
-        <dt>Created at</dt>
+        <dt>Created at revision</dt>
         <dd>
           <button type="button" class="linklike" title="View the tree at this revision" onClick={() => onRevision(pair.createRevision)}>
             {pair.createRevision}

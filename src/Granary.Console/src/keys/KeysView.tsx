@@ -10,7 +10,8 @@ import { go, link, type Params } from '../ui/route';
 import { useRedraw, useStore } from '../ui/store';
 import { CreateDialog } from './EditDialog';
 import { KeyPane } from './KeyPane';
-import { parentOf, Tree } from './tree';
+import { SearchDialog } from './SearchDialog';
+import { keyRow, parentOf, Tree } from './tree';
 import { TreePane } from './TreePane';
 
 /** The keyspace as folders, with one key beside it. What is shown is in the link: prefix, key, revision, separator. */
@@ -23,6 +24,17 @@ export function KeysView({ params }: { params: URLSearchParams }) {
   const [asked, setAsked] = useState(0);
   const { readOnly } = useStore(settings);
   const { tree, error } = useTree(prefix, separator, revision, asked);
+  const [isSearching, setSearching] = useState(false);
+
+  // A key is revealed until it has a row, which may take a newer tree. After that, a refresh does not reopen a folder that the user has closed.
+  const revealed = useRef('');
+  const hasRows = tree?.revision != null && tree.rows.length > 0;
+  useEffect(() => {
+    const wanted = JSON.stringify([key, prefix, separator, revision]);
+    if (hasRows && key !== null && revealed.current !== wanted) {
+      void tree.reveal(key).then(() => (revealed.current = tree.rows.some((row) => row.id === keyRow(key)) ? wanted : ''));
+    }
+  }, [tree, hasRows, key]);
 
   const change = (changes: Params): void =>
     go('keys', { prefix: show(prefix), sep: params.get('sep'), rev: revision, key: key === null ? null : show(key), ...changes });
@@ -53,6 +65,9 @@ export function KeysView({ params }: { params: URLSearchParams }) {
         <div class="bar">
           <span class="quiet">{tree?.revision ? `as of revision ${tree.revision}` : 'Loading…'}</span>
           <span class="spread" />
+          <button type="button" class="small" onClick={() => setSearching(true)}>
+            Find text…
+          </button>
           <button type="button" class="small" onClick={() => setAsked(asked + 1)}>
             Refresh
           </button>
@@ -79,6 +94,17 @@ export function KeysView({ params }: { params: URLSearchParams }) {
           />
         )}
       </section>
+      {isSearching && (
+        <SearchDialog
+          prefix={prefix}
+          revision={revision}
+          onClose={() => setSearching(false)}
+          onSelect={(found) => {
+            setSearching(false);
+            change({ key: show(found) });
+          }}
+        />
+      )}
       {isCreating && (
         <CreateDialog
           prefix={prefix}

@@ -26,11 +26,18 @@ export function TreePane({ tree, selected, onSelect }: TreePaneProps) {
   }, [rows, seen.first, seen.last]);
 
   useEffect(() => {
-    if (isFirst.current && found >= 0) {
+    if (selected !== null) {
+      isFirst.current = true;
+      setActiveId(keyRow(selected));
+    }
+  }, [selected]);
+
+  useEffect(() => {
+    if (isFirst.current && found >= 0 && (selected === null || activeId === keyRow(selected))) {
       isFirst.current = false;
       reveal(found);
     }
-  }, [found]);
+  }, [found, selected]);
 
   const move = (index: number): void => {
     const next = Math.max(0, Math.min(rows.length - 1, index));

@@ -77,28 +77,28 @@ function Capped({ text, most }: { text: string; most: number }) {
 
 function JsonNode({ name, value, isOpen }: { name?: string; value: Json; isOpen?: boolean }) {
   const label = name === undefined ? null : <span class="name">{name}: </span>;
-  if (value === null || typeof value !== 'object') {
+  if ('literal' in value) {
     return (
       <div class="leaf">
         {label}
-        <span class={typeof value}>{JSON.stringify(value)}</span>
+        <span class={value.literal.startsWith('"') ? 'string' : 'number'}>{value.literal}</span>
       </div>
     );
   }
-  const children = Array.isArray(value) ? value.map((one, index) => [String(index), one] as const) : Object.entries(value);
+  const children = value.members;
   return (
     <Fold
       isOpen={isOpen ?? children.length <= 20}
       summary={
         <>
           {label}
-          <span class="quiet">{Array.isArray(value) ? `[ ${children.length} ]` : `{ ${children.length} }`}</span>
+          <span class="quiet">{value.isArray ? `[ ${children.length} ]` : `{ ${children.length} }`}</span>
         </>
       }
       children={() => (
         <>
-          {children.slice(0, mostChildren).map(([inner, one]) => (
-            <JsonNode key={inner} name={inner} value={one} />
+          {children.slice(0, mostChildren).map(([inner, one], index) => (
+            <JsonNode key={index} name={value.isArray ? String(index) : inner.slice(1, -1)} value={one} />
           ))}
           {children.length > mostChildren && <div class="notice">Showing the first {mostChildren} of {children.length}. Select the Text format to see more.</div>}
         </>

@@ -7,6 +7,7 @@ import { childrenOf, type Entry } from './children';
 
 const firstPage = 200;
 const furtherPage = 1000;
+const maxRevealedPages = 10;
 const countedAtOnce = 16;
 
 export type Row =
@@ -97,6 +98,20 @@ export class Tree {
       await this.load(folder, id);
     } else {
       this.show();
+    }
+  }
+
+  /** Opens the folders above a key, and loads each as far as that key, within a limit. */
+  async reveal(key: Bytes): Promise<void> {
+    let id: Bytes | undefined = key.startsWith(this.prefix) ? this.prefix : undefined;
+    while (id !== undefined && !this.abort.signal.aborted) {
+      await this.open(id);
+      const folder = this.folderOf(id);
+      for (let page = 0; page < maxRevealedPages && folder.next !== null && folder.next <= key; page++) {
+        await this.extend(id, folder.entries.length + 1);
+      }
+      const above: Bytes = id;
+      id = folder.entries.find((entry) => entry.isFolder && entry.key !== above && key.startsWith(entry.key))?.key;
     }
   }
 

@@ -1,36 +1,68 @@
 import { useState } from 'preact/hooks';
 import { show } from '../api/bytes';
-import { call, settings } from '../api/client';
+import { settings } from '../api/client';
 import { lease, leaseName, secondsLeft, type Lease } from '../api/keys';
 import { Confirm, Failure } from '../ui/Dialog';
-import { duration, plural } from '../ui/format';
+import { duration, number, plural } from '../ui/format';
 import { useLoad, useSeconds } from '../ui/load';
 import { PageHead } from '../ui/PageHead';
 import { perform } from '../ui/perform';
-import { link } from '../ui/route';
+import { go, link } from '../ui/route';
 import { useStore } from '../ui/store';
+import { leaseIds, scanLeases, type ScannedLease } from './scan';
 
 const page = 100;
 const mostKeys = 500;
+const firstKeys = 3;
 
-/** All leases, by name; what time they have left is asked for those that are shown. */
+/** A lease with the first of its keys, or of those that match the filter. */
+interface Listed extends ScannedLease {
+  keyCount: number;
+}
+
+function listed(one: ScannedLease, filter: string): Listed[] {
+  const isNamed = leaseName(one.id).includes(filter.toLowerCase());
+  const keys = isNamed ? one.keys : one.keys.filter((key) => show(key).includes(filter));
+  return isNamed || keys.length > 0 ? [{ ...one, keys: keys.slice(0, mostKeys), keyCount: one.keys.length }] : [];
+}
+
+/** The leases with their keys, filtered by a part of the ID or of a key. */
 export function LeasesView({ params }: { params: URLSearchParams }) {
   const wanted = params.get('id');
+  const filter = params.get('filter') ?? '';
   const [shown, setShown] = useState(page);
   const [revoked, setRevoked] = useState<Lease | null>(null);
   const { readOnly } = useStore(settings);
-  const all = useLoad(async (signal) => {
-    const { leases } = await call<{ leases?: { ID: string }[] }>('/v3/lease/leases', {}, signal);
-    return (leases ?? []).map(({ ID }) => ID).toSorted((a, b) => (leaseName(a) === wanted ? -1 : leaseName(b) === wanted ? 1 : 0));
-  }, [wanted]);
+  const { value, error, isLoading, reload } = useLoad(
+    async (signal) => {
+      // A lease that is asked for by its ID comes first, so that the bounded scan reaches it.
+      const isAsked = (id: string): number => Number(leaseName(id) === wanted || (filter !== '' && leaseName(id).includes(filter.toLowerCase())));
+      return scanLeases((await leaseIds(signal)).toSorted((a, b) => isAsked(b) - isAsked(a)), shown, (one) => listed(one, filter), signal);
+    },
+    [wanted, filter],
+    shown,
+  );
   return (
     <div class="page">
-      <PageHead title="Leases" onRefresh={all.reload}>
-        <span class="quiet">{all.value && plural(all.value.length, 'lease')}</span>
+      <PageHead title="Leases" onRefresh={reload}>
+        <span class="quiet">{value ? plural(value.total, 'lease') : isLoading && 'Loading…'}</span>
       </PageHead>
-      <Failure error={all.error} />
-      {all.value?.length === 0 && <p class="empty">There are no leases.</p>}
-      {all.value && all.value.length > 0 && (
+      <form
+        class="toolbar"
+        onSubmit={(event) => {
+          event.preventDefault();
+          go('leases', { filter: String(new FormData(event.currentTarget).get('filter')) });
+        }}
+      >
+        <label class="pair grow">
+          <span>Key or lease ID contains</span>
+          <input id="search" key={filter} name="filter" dir="auto" defaultValue={filter} spellcheck={false} autocomplete="off" />
+        </label>
+        <button type="submit">Filter</button>
+      </form>
+      <Failure error={error} />
+      {value?.found.length === 0 && <p class="empty">{filter === '' ? 'There are no leases.' : `None of the ${plural(value.examined, 'lease')} that were read matches in its ID or its readable keys.`}</p>}
+      {value && value.found.length > 0 && (
         <div class="scrolled">
           <table>
             <thead>
@@ -38,6 +70,7 @@ export function LeasesView({ params }: { params: URLSearchParams }) {
                 <th scope="col">Lease</th>
                 <th scope="col">Remaining</th>
                 <th scope="col">Granted TTL</th>
+                <th scope="col">Key count</th>
                 <th scope="col">Keys</th>
                 {!readOnly && (
                   <th scope="col">
@@ -47,16 +80,16 @@ export function LeasesView({ params }: { params: URLSearchParams }) {
               </tr>
             </thead>
             <tbody>
-              {all.value.slice(0, shown).map((id) => (
-                <LeaseRow key={id} id={id} list={all.value} isWanted={leaseName(id) === wanted} onRevoke={readOnly ? null : setRevoked} />
+              {value.found.map((one) => (
+                <LeaseRow key={one.id} listed={one} isWanted={leaseName(one.id) === wanted} onRevoke={readOnly ? null : setRevoked} />
               ))}
             </tbody>
           </table>
         </div>
       )}
-      {all.value && all.value.length > shown && (
-        <button type="button" onClick={() => setShown(shown + page)}>
-          More…
+      {value && value.examined < value.total && (
+        <button type="button" disabled={isLoading} onClick={() => setShown(shown + page)}>
+          More… ({number(value.examined)} of {number(value.total)} read)
         </button>
       )}
       {revoked && (
@@ -64,7 +97,7 @@ export function LeasesView({ params }: { params: URLSearchParams }) {
           title={`Revoke lease ${leaseName(revoked.id)}?`}
           action="Revoke"
           onClose={() => setRevoked(null)}
-          onConfirm={() => perform('/v3/lease/revoke', { ID: revoked.id }, 'Lease revoked', all.reload)}
+          onConfirm={() => perform('/v3/lease/revoke', { ID: revoked.id }, 'Lease revoked', reload)}
         >
           The lease will be revoked immediately, and {plural(revoked.keys.length, 'attached key')} will be deleted.
         </Confirm>
@@ -74,47 +107,28 @@ export function LeasesView({ params }: { params: URLSearchParams }) {
 }
 
 interface LeaseRowProps {
-  id: string;
-  /** What it is in: with another one its time is asked for again. */
-  list: unknown;
+  listed: Listed;
   isWanted: boolean;
   onRevoke: ((lease: Lease) => void) | null;
 }
 
-function LeaseRow({ id, list, isWanted, onRevoke }: LeaseRowProps) {
-  const [isOpen, setOpen] = useState(isWanted);
-  const { value, error } = useLoad((signal) => lease(id, isOpen, signal), [id, isOpen], list);
+function LeaseRow({ listed: one, isWanted, onRevoke }: LeaseRowProps) {
   const [failure, setFailure] = useState<Error | null>(null);
   useSeconds();
   return (
     <tr class={isWanted ? 'wanted' : ''}>
       <th scope="row">
-        <code>{leaseName(id)}</code>
+        <code>{leaseName(one.id)}</code>
       </th>
-      {value === null ? (
-        <td colSpan={3}>{error ? error.message : '…'}</td>
-      ) : value.remaining < 0 ? (
-        <td colSpan={3}>expired or revoked</td>
-      ) : (
-        <>
-          <td>
-            <TimeLeft lease={value} />
-          </td>
-          <td>{duration(value.granted)}</td>
-          <td>
-            {isOpen ? (
-              <LeaseKeys lease={value} />
-            ) : (
-              <button type="button" class="small" aria-label={`Show the keys of ${leaseName(id)}`} onClick={() => setOpen(true)}>
-                Show
-              </button>
-            )}
-          </td>
-        </>
-      )}
+      <td>
+        <TimeLeft lease={one} />
+      </td>
+      <td>{duration(one.granted)}</td>
+      <td>{one.areKeysHidden ? '' : number(one.keyCount)}</td>
+      <td>{one.areKeysHidden ? <span class="quiet">no permission</span> : <LeaseKeys listed={one} isWanted={isWanted} />}</td>
       {onRevoke && (
         <td>
-          <button type="button" class="small danger" aria-label={`Revoke ${leaseName(id)}`} onClick={() => void lease(id, true).then(onRevoke, setFailure)}>
+          <button type="button" class="small danger" aria-label={`Revoke ${leaseName(one.id)}`} onClick={() => void lease(one.id, true).then(onRevoke, setFailure)}>
             Revoke
           </button>
           <Failure error={failure} />
@@ -134,19 +148,26 @@ export function TimeLeft({ lease }: { lease: Lease }) {
   );
 }
 
-function LeaseKeys({ lease: { keys } }: { lease: Lease }) {
-  return keys.length === 0 ? (
-    <span class="quiet">none</span>
-  ) : (
+function LeaseKeys({ listed: { id, keys, keyCount }, isWanted }: { listed: Listed; isWanted: boolean }) {
+  const [isOpen, setOpen] = useState(isWanted);
+  const shown = isOpen ? keys : keys.slice(0, firstKeys);
+  return (
     <ul class="inline">
-      {keys.slice(0, mostKeys).map((key) => (
+      {shown.map((key) => (
         <li key={key}>
           <a href={link('keys', { key: show(key) })}>
             <bdi>{show(key)}</bdi>
           </a>
         </li>
       ))}
-      {keys.length > mostKeys && <li class="quiet">and {plural(keys.length - mostKeys, 'more', 'more')}</li>}
+      {keyCount > shown.length && <li class="quiet">and {number(keyCount - shown.length)} more</li>}
+      {keys.length > shown.length && (
+        <li>
+          <button type="button" class="small" aria-label={`Show more keys of ${leaseName(id)}`} onClick={() => setOpen(true)}>
+            Show
+          </button>
+        </li>
+      )}
     </ul>
   );
 }

@@ -1,9 +1,11 @@
+import { useState } from 'preact/hooks';
 import { parse, show, toText } from '../api/bytes';
 import { lease, leaseName, prefixRange, range, type KeyValue } from '../api/keys';
 import { Failure } from '../ui/Dialog';
 import { number, plural } from '../ui/format';
 import { useLoad, useSeconds } from '../ui/load';
 import { go, link } from '../ui/route';
+import { HeldLocks } from './HeldLocks';
 import { TimeLeft } from './LeasesView';
 
 const most = 200;
@@ -11,9 +13,11 @@ const most = 200;
 /** Who holds a lock, or leads by an election, and who waits: keys below a name, in the order in which they came. */
 export function LocksView({ params }: { params: URLSearchParams }) {
   const name = params.get('name') ?? '';
-  const { value, error, reload } = useLoad(
+  const [refreshed, setRefreshed] = useState(0);
+  const { value, error } = useLoad(
     async (signal) => (name === '' ? null : range(prefixRange(`${parse(name).replace(/\/$/, '')}/`), { limit: most, byCreation: true, signal })),
     [name],
+    refreshed,
   );
   return (
     <div class="page">
@@ -30,12 +34,12 @@ export function LocksView({ params }: { params: URLSearchParams }) {
           <input id="search" key={name} name="name" dir="auto" defaultValue={name} placeholder="lock or election name" spellcheck={false} autocomplete="off" />
         </label>
         <button type="submit">Show</button>
-        <button type="button" disabled={name === ''} onClick={reload}>
+        <button type="button" onClick={() => setRefreshed(refreshed + 1)}>
           Refresh
         </button>
       </form>
       <Failure error={error} />
-      {name === '' && <p class="empty">Enter the name of a lock or an election. Each holder and waiter has a leased key under that prefix.</p>}
+      {name === '' && <HeldLocks refreshed={refreshed} />}
       {value && value.pairs.length === 0 && <p class="empty">There is no holder, and there are no waiters.</p>}
       {value && value.pairs.length > 0 && (
         <>

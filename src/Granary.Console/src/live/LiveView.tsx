@@ -13,9 +13,12 @@ import { Ring } from './ring';
 const kept = 2000;
 const keptBytes = 32 << 20;
 const mostSeconds = 10;
+const clock = new Intl.DateTimeFormat('en', { timeStyle: 'medium', hourCycle: 'h23' });
 
 interface Seen extends Change {
   id: number;
+  /** By the browser's clock: the store keeps no times. */
+  receivedAt: number;
 }
 
 /** Changes below a prefix as they come: the last of them, so that a page that stays open for days does not grow. */
@@ -88,6 +91,13 @@ export function LiveView({ params }: { params: URLSearchParams }) {
         </p>
         {flow.compacted !== null && <p class="notice">Changes were missed: the history before revision {flow.compacted} has been compacted.</p>}
         <Failure error={error} />
+        <div class="flow heads" aria-hidden="true">
+          <span class="time">Received</span>
+          <span class="fixed">Revision</span>
+          <span class="kind">Event</span>
+          <span class="label">Key</span>
+          <span class="glimpse">Value</span>
+        </div>
         <div ref={element} class="tree flow" role="grid" aria-label="Changes, newest first" aria-rowcount={rows.length} tabIndex={0}>
           <Rows count={rows.length}>
             {rows.slice(seen.first, seen.last).map((change, offset) => (
@@ -99,6 +109,9 @@ export function LiveView({ params }: { params: URLSearchParams }) {
                 style={placeOf(seen.first + offset)}
                 onClick={() => setSelected(change)}
               >
+                <span role="gridcell" class="quiet time">
+                  {clock.format(change.receivedAt)}
+                </span>
                 <span role="gridcell" class="quiet fixed">
                   {change.revision}
                 </span>
@@ -167,7 +180,7 @@ class Flow {
   add(changes: Change[]): void {
     for (const change of changes) {
       this.held += sizeOf(change);
-      this.ring.add({ ...change, id: ++this.total });
+      this.ring.add({ ...change, id: ++this.total, receivedAt: Date.now() });
     }
     if (this.held > keptBytes) {
       this.shrink();
