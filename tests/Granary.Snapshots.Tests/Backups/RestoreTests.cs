@@ -154,6 +154,33 @@ public sealed class RestoreTests : BackupTest
         MustEqual(["confidential=still confidential"], await Contents(restored), "key-values");
     }
 
+    [Fact]
+    [Trait(Tier.Name, Tier.Full)]
+    public async Task Members_that_restore_the_same_revision_form_a_cluster()
+    {
+        await using var original = await StartServer();
+        await BackedUp(original);
+        var compacted = await Workload.Fill(original, 1000, seed: 2, Stop);
+        var revision = await BackedUp(original);
+        await using var first = Server.NotStarted(Product.Granary, "--engine=raft");
+        await using var second = Server.NotStarted(Product.Granary, "--engine=raft");
+        foreach (var member in (Server[])[first, second])
+        {
+            string[] identity =
+            [
+                $"--name={member.MemberName}", $"--initial-advertise-peer-urls={member.PeerAddress}",
+                $"--initial-cluster={first.MemberName}={first.PeerAddress},{second.MemberName}={second.PeerAddress}",
+            ];
+            MustFail(await Backup("restore", ["--data-dir", member.DataDirectory, "--to-time", "1s", .. identity]), "the same point");
+            MustSucceed(await Backup("restore", ["--data-dir", member.DataDirectory, "--to-revision", $"{revision}", .. identity]));
+            Array.ForEach([.. identity, $"--listen-peer-urls={member.PeerAddress}", "--election-timeout=5000"], member.Flags.Add);
+        }
+
+        await Task.WhenAll(first.StartAgain(Stop), second.StartAgain(Stop));
+        await MustBeAlike(original, second, compacted);
+        Assert.Equal(revision + 1, (await Put(first, "next", "")).Header.Revision);
+    }
+
     // The fixture must never be regenerated: every later release has to restore it. It has an encrypted base, and encrypted and plain change files.
     [Fact]
     public async Task A_backup_of_format_1_is_restored()
