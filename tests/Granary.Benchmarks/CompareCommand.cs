@@ -1,7 +1,7 @@
 using System.CommandLine;
 using Granary.Benchmarks.Comparisons;
 using Granary.Benchmarks.Profiles;
-using Granary.Testing;
+using Granary.TestSupport;
 
 namespace Granary.Benchmarks;
 

@@ -1,6 +1,6 @@
 using System.CommandLine;
 using Granary.Benchmarks.Reports;
-using Granary.Testing;
+using Granary.TestSupport;
 
 namespace Granary.Benchmarks;
 

@@ -1,7 +1,7 @@
 using System.Diagnostics;
 using Google.Protobuf;
 using Granary.Protos;
-using Granary.Testing;
+using Granary.TestSupport;
 
 namespace Granary.Cluster.Tests;
 

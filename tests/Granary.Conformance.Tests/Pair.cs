@@ -66,7 +66,7 @@ public abstract class Pair(params string[] flags) : IAsyncLifetime
     {
         // etcd's crash durability is not tested here, and it is much faster without flushes.
         var etcd = Server.Start(Product.Etcd, cancellationToken, [.. flags, "--unsafe-no-fsync"]);
-        var subject = Testing.Subject.Start(cancellationToken, [.. flags, .. Testing.Subject.IsGranary ? OfGranary : []]);
+        var subject = TestSupport.Subject.Start(cancellationToken, [.. flags, .. TestSupport.Subject.IsGranary ? OfGranary : []]);
         try
         {
             await Task.WhenAll(etcd, subject);

@@ -15,7 +15,7 @@ public sealed class FuzzedServer : IAsyncLifetime
     private GrpcChannel? _reached;
     private long _asked;
 
-    public Testing.Server Server { get; private set; } = null!;
+    public TestSupport.Server Server { get; private set; } = null!;
 
     private GrpcChannel Channel => _reached ?? Server.Channel;
 
@@ -23,7 +23,7 @@ public sealed class FuzzedServer : IAsyncLifetime
 
     public ValueTask InitializeAsync() => Start();
 
-    public async ValueTask Start(params string[] flags) => Server = await Testing.Server.Start(Product.Granary, Stop, ["--engine=memory", "--bcrypt-cost=4", .. flags]);
+    public async ValueTask Start(params string[] flags) => Server = await TestSupport.Server.Start(Product.Granary, Stop, ["--engine=memory", "--bcrypt-cost=4", .. flags]);
 
     /// <summary>Connects to the server at an address other than its default one.</summary>
     public void Reach(string address) => _reached = Channels.To(address);

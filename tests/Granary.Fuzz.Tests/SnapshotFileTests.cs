@@ -122,7 +122,7 @@ public sealed class SnapshotFileTests : IDisposable
     /// <summary>A snapshot with every kind of content.</summary>
     private static async Task<byte[]> Saved()
     {
-        await using var server = await Testing.Server.Start(Product.Granary, Stop, "--engine=memory", "--bcrypt-cost=4");
+        await using var server = await TestSupport.Server.Start(Product.Granary, Stop, "--engine=memory", "--bcrypt-cost=4");
         var kv = new KV.KVClient(server.Channel);
         await new Protos.Lease.LeaseClient(server.Channel).LeaseGrantAsync(new LeaseGrantRequest { ID = 9, TTL = 1000 }, cancellationToken: Stop);
         for (var i = 0; i < 600; i++)

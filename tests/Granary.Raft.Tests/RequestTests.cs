@@ -44,7 +44,7 @@ public sealed class RequestTests
         Assert.Equal([typeof(RaftRequest.Append), typeof(RaftRequest.Ping)], transport.Sent.Select(static request => request.GetType()));
 
         responding.SetResult();
-        await Testing.Eventually.Holds("a request succeeds", async () => await Record.ExceptionAsync(() => link.Send(heartbeat, Stop)) is null, TimeSpan.FromSeconds(60), Stop);
+        await TestSupport.Eventually.Holds("a request succeeds", async () => await Record.ExceptionAsync(() => link.Send(heartbeat, Stop)) is null, TimeSpan.FromSeconds(60), Stop);
     }
 
     [Fact]

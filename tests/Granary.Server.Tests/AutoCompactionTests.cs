@@ -2,7 +2,7 @@ using Google.Protobuf;
 using Granary.Grains.Hosting;
 using Granary.Protos;
 using Granary.Replication.Roles;
-using Granary.Testing;
+using Granary.TestSupport;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging.Abstractions;
 using Microsoft.Extensions.Time.Testing;

@@ -3,7 +3,7 @@ using System.Net;
 using System.Net.Sockets;
 using Google.Protobuf;
 using Granary.Protos;
-using Granary.Testing;
+using Granary.TestSupport;
 
 namespace Granary.Server.Tests;
 
@@ -115,7 +115,7 @@ public sealed class CommandTests : IDisposable
     [Trait(Tier.Name, Tier.Full)]
     public async Task A_second_process_on_a_data_directory_is_kept_out_and_the_first_one_goes_on()
     {
-        await using var server = await Testing.Server.Start(Product.Granary, Stop);
+        await using var server = await TestSupport.Server.Start(Product.Granary, Stop);
         var (exitCode, output) = await Run(["--data-dir", server.DataDirectory]);
         Assert.Equal(1, exitCode);
         Assert.Contains("in use by another process", Assert.Single(output.Trim().Split('\n')), StringComparison.Ordinal);
@@ -196,7 +196,7 @@ public sealed class CommandTests : IDisposable
     [Trait(Tier.Name, Tier.Full)]
     public async Task Garbage_on_the_client_port_disturbs_nobody()
     {
-        await using var server = await Testing.Server.Start(Product.Granary, Stop);
+        await using var server = await TestSupport.Server.Start(Product.Granary, Stop);
         var kv = new KV.KVClient(server.Channel);
         var seed = Random.Shared.Next();
         TestContext.Current.TestOutputHelper!.WriteLine($"seed {seed}");

@@ -4,7 +4,7 @@ using System.Text;
 using Google.Protobuf;
 using Granary.Hosting.Listening;
 using Granary.Protos;
-using Granary.Testing;
+using Granary.TestSupport;
 using Microsoft.AspNetCore.Connections;
 using Microsoft.Extensions.DependencyInjection;
 

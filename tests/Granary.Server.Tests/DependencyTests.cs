@@ -1,6 +1,6 @@
 using System.Reflection;
 using System.Xml.Linq;
-using Granary.Testing;
+using Granary.TestSupport;
 
 namespace Granary.Server.Tests;
 

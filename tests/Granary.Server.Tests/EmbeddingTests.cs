@@ -1,5 +1,5 @@
 using System.Runtime.Versioning;
-using Granary.Testing;
+using Granary.TestSupport;
 
 namespace Granary.Server.Tests;
 

@@ -2,7 +2,7 @@ using Google.Protobuf;
 using Granary.Hosting.Configuration;
 using Granary.Protos;
 using Granary.Replication.Commits;
-using Granary.Testing;
+using Granary.TestSupport;
 using Grpc.Core;
 using Grpc.Health.V1;
 using Microsoft.Extensions.DependencyInjection;

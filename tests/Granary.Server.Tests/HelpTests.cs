@@ -1,7 +1,7 @@
 using System.CommandLine;
 using Granary.Hosting.Configuration;
 using Granary.Server.Commands;
-using Granary.Testing;
+using Granary.TestSupport;
 
 namespace Granary.Server.Tests;
 

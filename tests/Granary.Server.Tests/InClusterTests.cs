@@ -4,7 +4,7 @@ using Granary.Client;
 using Granary.Client.Connections;
 using Granary.Hosting;
 using Granary.Server.InCluster;
-using Granary.Testing;
+using Granary.TestSupport;
 using Grpc.Core;
 using Microsoft.Extensions.DependencyInjection;
 

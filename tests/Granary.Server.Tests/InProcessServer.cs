@@ -4,7 +4,7 @@ using Granary.Hosting.Configuration;
 using Granary.Hosting.Data;
 using Granary.Protos;
 using Granary.Storage.Replicas;
-using Granary.Testing;
+using Granary.TestSupport;
 using Grpc.Net.Client;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;

@@ -2,7 +2,7 @@ using System.Diagnostics;
 using System.Net;
 using System.Net.Sockets;
 using System.Text.Json;
-using Granary.Testing;
+using Granary.TestSupport;
 
 namespace Granary.Server.Tests;
 

@@ -8,7 +8,7 @@ using Granary.Hosting.Jwt;
 using Granary.Hosting.Tls;
 using Granary.Mvcc.Auth;
 using Granary.Protos;
-using Granary.Testing;
+using Granary.TestSupport;
 
 namespace Granary.Server.Tests;
 

@@ -3,7 +3,7 @@ using System.Diagnostics;
 using Google.Protobuf;
 using Granary.Hosting.Configuration;
 using Granary.Protos;
-using Granary.Testing;
+using Granary.TestSupport;
 using Grpc.Core;
 
 namespace Granary.Server.Tests;

@@ -6,7 +6,7 @@ using Google.Protobuf;
 using Granary.Api.Metrics;
 using Granary.Hosting.GrpcTransport;
 using Granary.Protos;
-using Granary.Testing;
+using Granary.TestSupport;
 using Grpc.Core;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;

@@ -5,7 +5,7 @@ using Google.Protobuf;
 using Granary.Hosting.Configuration;
 using Granary.Protos;
 using Granary.Protos.Concurrency;
-using Granary.Testing;
+using Granary.TestSupport;
 using Grpc.Core;
 using Microsoft.Extensions.DependencyInjection;
 

@@ -1,7 +1,7 @@
 using Google.Protobuf;
 using Granary.Client;
 using Granary.Protos;
-using Granary.Testing;
+using Granary.TestSupport;
 using Grpc.Core;
 
 namespace Granary.Server.Tests;

@@ -8,7 +8,7 @@ using Granary.Hosting.Configuration;
 using Granary.Hosting.Metrics;
 using Granary.Protos;
 using Granary.Storage.Stores.Rocks;
-using Granary.Testing;
+using Granary.TestSupport;
 using Grpc.Core;
 
 namespace Granary.Server.Tests;

@@ -4,7 +4,7 @@ using System.Net.Sockets;
 using System.Text;
 using Google.Protobuf;
 using Granary.Protos;
-using Granary.Testing;
+using Granary.TestSupport;
 using Grpc.Core;
 
 namespace Granary.Server.Tests;
@@ -26,7 +26,7 @@ public sealed class OverloadTests
     [Fact]
     public async Task Two_thousand_connections_and_a_flood_of_bad_requests_hurt_nobody_else()
     {
-        await using var server = await Testing.Server.Start(Product.Granary, Stop, "--engine=memory");
+        await using var server = await TestSupport.Server.Start(Product.Granary, Stop, "--engine=memory");
         var kv = new KV.KVClient(server.Channel);
         await kv.PutAsync(new PutRequest { Key = ByteString.CopyFromUtf8("big"), Value = ByteString.CopyFrom(new byte[1 << 20]) }, cancellationToken: Stop);
         await WellBehaved(kv);
@@ -127,7 +127,7 @@ public sealed class OverloadTests
         await Assert.ThrowsAsync<RpcException>(async () => await call);
     }
 
-    private static async Task Malformed(Testing.Server server)
+    private static async Task Malformed(TestSupport.Server server)
     {
         using var client = await Connect(server);
         await client.GetStream().WriteAsync(
@@ -136,14 +136,14 @@ public sealed class OverloadTests
         Assert.Equal("HTTP/1.1 400 Bad Request", answer);
     }
 
-    private static async Task LeftInTheMiddle(Testing.Server server)
+    private static async Task LeftInTheMiddle(TestSupport.Server server)
     {
         using var client = await Connect(server);
         await client.GetStream().WriteAsync("POST /v3/kv/put HTTP/1.1\r\nHost: x\r\nContent-Length: 1000000\r\n\r\n{\"key\":\"AAAA"u8.ToArray(), Stop);
     }
 
     /// <summary>Opens a connection that sends nothing, an unfinished HTTP request, or the HTTP/2 preface.</summary>
-    private static async Task<TcpClient> Connect(Testing.Server server, int i)
+    private static async Task<TcpClient> Connect(TestSupport.Server server, int i)
     {
         var client = await Connect(server);
         await client.GetStream().WriteAsync(
@@ -157,14 +157,14 @@ public sealed class OverloadTests
         return client;
     }
 
-    private static async Task<TcpClient> Connect(Testing.Server server)
+    private static async Task<TcpClient> Connect(TestSupport.Server server)
     {
         var client = new TcpClient();
         await client.ConnectAsync(IPEndPoint.Parse(server.Endpoint), Stop);
         return client;
     }
 
-    private static async Task<string> Health(Testing.Server server) =>
+    private static async Task<string> Health(TestSupport.Server server) =>
         (await new Grpc.Health.V1.Health.HealthClient(server.Channel).CheckAsync(new Grpc.Health.V1.HealthCheckRequest(), cancellationToken: Stop))
             .Status.ToString().ToUpperInvariant();
 }

@@ -5,7 +5,7 @@ using Granary.Grains.Balancing;
 using Granary.Grains.KeyRanges;
 using Granary.Model;
 using Granary.Protos;
-using Granary.Testing;
+using Granary.TestSupport;
 using Grpc.Core;
 using Microsoft.Extensions.Time.Testing;
 

@@ -1,7 +1,7 @@
 using System.Text;
 using Granary.Hosting.Configuration;
 using Granary.Replication.Postgres;
-using Granary.Testing;
+using Granary.TestSupport;
 using Microsoft.Extensions.Logging;
 
 namespace Granary.Server.Tests;

@@ -1,7 +1,7 @@
 using System.Net.Security;
 using System.Text.RegularExpressions;
 using Granary.Hosting.Configuration;
-using Granary.Testing;
+using Granary.TestSupport;
 
 namespace Granary.Server.Tests;
 

@@ -2,7 +2,7 @@ using System.Diagnostics;
 using Google.Protobuf;
 using Granary.Protos;
 using Granary.Server.Tests.Otlp;
-using Granary.Testing;
+using Granary.TestSupport;
 using Grpc.Core;
 using static Granary.Server.Tests.TraceReceiver;
 
@@ -120,7 +120,7 @@ public sealed class SpanContentTests
     public async Task The_log_says_where_traces_go_and_when_the_receiver_is_unreachable_or_back()
     {
         var port = LoopbackPorts.Take();
-        await using var server = await Testing.Server.Start(
+        await using var server = await TestSupport.Server.Start(
             Product.Granary, Stop, "--enable-distributed-tracing", $"--distributed-tracing-address=127.0.0.1:{port}", "--distributed-tracing-sampling-rate=1000000");
         await Logs($"Exporting traces to 127.0.0.1:{port} as service granary: 1000000 per million");
         await Logs($"Cannot export traces to 127.0.0.1:{port}");

@@ -6,7 +6,7 @@ using System.Text;
 using System.Text.Json;
 using Granary.Api;
 using Granary.Protos;
-using Granary.Testing;
+using Granary.TestSupport;
 
 namespace Granary.Server.Tests;
 
@@ -21,7 +21,7 @@ public sealed class StatusCommandTests
     [Trait(Tier.Name, Tier.Full)]
     public async Task Status_tells_how_a_server_is_and_its_exit_code_whether_it_is_well()
     {
-        await using var server = await Testing.Server.Start(Product.Granary, Stop, "--engine=memory");
+        await using var server = await TestSupport.Server.Start(Product.Granary, Stop, "--engine=memory");
         var status = await Tool.Granary(Stop, "status", "--endpoint", server.Endpoint, "--json");
         Assert.True(status.ExitCode == 0, status.All);
         using var json = JsonDocument.Parse(status.Output);

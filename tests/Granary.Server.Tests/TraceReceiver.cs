@@ -3,7 +3,7 @@ using System.Diagnostics;
 using Google.Protobuf;
 using Granary.Hosting.Configuration;
 using Granary.Server.Tests.Otlp;
-using Granary.Testing;
+using Granary.TestSupport;
 using Grpc.Core;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Hosting;

@@ -3,7 +3,7 @@ using Google.Protobuf;
 using Granary.Client;
 using Granary.Protos;
 using Granary.Protos.Concurrency;
-using Granary.Testing;
+using Granary.TestSupport;
 using Microsoft.Extensions.DependencyInjection;
 using static Granary.Server.Tests.TraceReceiver;
 
@@ -58,7 +58,7 @@ public sealed class TraceTests
         await kv.RangeAsync(new RangeRequest { Key = Key }, Sampled(read), cancellationToken: Stop);
         Assert.Equal((await receiver.Await(read, Range)).SpanId, (await receiver.Await(read, "read barrier")).ParentSpanId);
 
-        Task<Testing.Server> StartMember(string instance) => Testing.Server.Start(
+        Task<TestSupport.Server> StartMember(string instance) => TestSupport.Server.Start(
             Product.Granary,
             Stop,
             "--engine=postgres",

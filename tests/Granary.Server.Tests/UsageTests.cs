@@ -3,7 +3,7 @@ using Granary.Api.Usage;
 using Granary.Client;
 using Granary.Protos;
 using Granary.Protos.Admin;
-using Granary.Testing;
+using Granary.TestSupport;
 
 namespace Granary.Server.Tests;
 
@@ -98,7 +98,7 @@ public sealed class UsageTests
     [Trait(Tier.Name, Tier.Full)]
     public async Task The_log_line_of_the_nospace_alarm_names_the_largest_prefix()
     {
-        await using var server = await Granary.Testing.Server.Start(Product.Granary, Stop, "--quota-backend-bytes=8MiB");
+        await using var server = await Granary.TestSupport.Server.Start(Product.Granary, Stop, "--quota-backend-bytes=8MiB");
         using var client = new GranaryClient(server.Address);
         var full = await Assert.ThrowsAnyAsync<GranaryException>(async () =>
         {

@@ -2,7 +2,7 @@ using System.Diagnostics;
 using Google.Protobuf;
 using Granary.Grains.Watches;
 using Granary.Protos;
-using Granary.Testing;
+using Granary.TestSupport;
 using Grpc.Core;
 using Microsoft.Extensions.DependencyInjection;
 

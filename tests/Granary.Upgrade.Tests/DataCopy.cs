@@ -11,7 +11,7 @@ internal sealed class DataCopy(params string[] flags) : IAsyncDisposable
 {
     public static readonly Fixture Format1Killed = new("format-1-6b573f9", Fixture.Killed);
 
-    public Testing.Server Server { get; } = Testing.Server.NotStarted(Product.Granary, flags);
+    public TestSupport.Server Server { get; } = TestSupport.Server.NotStarted(Product.Granary, flags);
 
     public string Root => Server.DataDirectory;
 
@@ -83,7 +83,7 @@ internal sealed class DataCopy(params string[] flags) : IAsyncDisposable
     {
         var settings = new Dictionary<string, string>
         {
-            ["name"] = Testing.Server.Name,
+            ["name"] = TestSupport.Server.Name,
             ["data-dir"] = Root,
             ["listen-client-urls"] = Server.Address,
             ["advertise-client-urls"] = Server.Address,

@@ -1,8 +1,8 @@
-using Granary.Testing;
+using Granary.TestSupport;
 
 [assembly: AssemblyFixture(typeof(BothServers))]
 
-namespace Granary.Testing;
+namespace Granary.TestSupport;
 
 /// <summary>An etcd and a Granary that the tests of one project share. Each test uses its own keys.</summary>
 public sealed class BothServers : IAsyncLifetime

@@ -1,4 +1,4 @@
-namespace Granary.Testing;
+namespace Granary.TestSupport;
 
 /// <summary>The test tier of this run. The quick tier is the default; <c>tests/run --full</c> selects the full tier.</summary>
 internal static class Tier

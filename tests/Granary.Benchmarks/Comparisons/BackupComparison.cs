@@ -2,7 +2,7 @@ using System.Diagnostics;
 using Granary.Benchmarks.Load;
 using Granary.Benchmarks.Reports;
 using Granary.Protos.Admin;
-using Granary.Testing;
+using Granary.TestSupport;
 
 namespace Granary.Benchmarks.Comparisons;
 

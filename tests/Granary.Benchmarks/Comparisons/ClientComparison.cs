@@ -1,7 +1,7 @@
 using dotnet_etcd;
 using Granary.Benchmarks.Reports;
 using Granary.Client;
-using Granary.Testing;
+using Granary.TestSupport;
 
 namespace Granary.Benchmarks.Comparisons;
 

@@ -3,7 +3,7 @@ using System.Globalization;
 using Granary.Benchmarks.Load;
 using Granary.Benchmarks.Reports;
 using Granary.Protos;
-using Granary.Testing;
+using Granary.TestSupport;
 
 namespace Granary.Benchmarks.Comparisons;
 

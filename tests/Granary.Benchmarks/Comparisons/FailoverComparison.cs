@@ -3,7 +3,7 @@ using System.Globalization;
 using Google.Protobuf;
 using Granary.Benchmarks.Reports;
 using Granary.Protos;
-using Granary.Testing;
+using Granary.TestSupport;
 using Grpc.Core;
 
 namespace Granary.Benchmarks.Comparisons;

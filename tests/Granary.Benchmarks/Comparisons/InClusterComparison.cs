@@ -2,7 +2,7 @@ extern alias program;
 
 using Granary.Benchmarks.Reports;
 using Granary.Client;
-using Granary.Testing;
+using Granary.TestSupport;
 using Microsoft.Extensions.DependencyInjection;
 using program::Granary.Server;
 

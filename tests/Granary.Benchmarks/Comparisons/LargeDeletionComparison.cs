@@ -1,6 +1,6 @@
 using Granary.Benchmarks.Load;
 using Granary.Benchmarks.Reports;
-using Granary.Testing;
+using Granary.TestSupport;
 
 namespace Granary.Benchmarks.Comparisons;
 

@@ -2,7 +2,7 @@ using System.Diagnostics;
 using Granary.Benchmarks.Load;
 using Granary.Benchmarks.Reports;
 using Granary.Protos;
-using Granary.Testing;
+using Granary.TestSupport;
 using Grpc.Core;
 
 namespace Granary.Benchmarks.Comparisons;

@@ -4,7 +4,7 @@ using Google.Protobuf;
 using Granary.Benchmarks.Load;
 using Granary.Benchmarks.Reports;
 using Granary.Protos;
-using Granary.Testing;
+using Granary.TestSupport;
 using Grpc.Core;
 using HdrHistogram;
 

@@ -1,5 +1,5 @@
 using Granary.Benchmarks.Load;
-using Granary.Testing;
+using Granary.TestSupport;
 
 namespace Granary.Benchmarks.Comparisons;
 

@@ -3,7 +3,7 @@ extern alias program;
 using Granary.Benchmarks.Reports;
 using Granary.Client;
 using Granary.Orleans;
-using Granary.Testing;
+using Granary.TestSupport;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;

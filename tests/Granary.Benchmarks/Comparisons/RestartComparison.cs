@@ -4,7 +4,7 @@ using System.Net.Sockets;
 using Granary.Benchmarks.Load;
 using Granary.Benchmarks.Reports;
 using Granary.Protos;
-using Granary.Testing;
+using Granary.TestSupport;
 using Grpc.Core;
 
 namespace Granary.Benchmarks.Comparisons;

@@ -1,5 +1,5 @@
 using Granary.Benchmarks.Reports;
-using Granary.Testing;
+using Granary.TestSupport;
 
 namespace Granary.Benchmarks.Comparisons;
 

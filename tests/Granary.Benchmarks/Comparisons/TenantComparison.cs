@@ -4,7 +4,7 @@ using Granary.Benchmarks.Load;
 using Granary.Benchmarks.Reports;
 using Granary.Protos;
 using Granary.Protos.Admin;
-using Granary.Testing;
+using Granary.TestSupport;
 using Grpc.Core;
 
 namespace Granary.Benchmarks.Comparisons;

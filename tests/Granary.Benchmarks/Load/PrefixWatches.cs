@@ -1,6 +1,6 @@
 using Google.Protobuf;
 using Granary.Protos;
-using Granary.Testing;
+using Granary.TestSupport;
 using Grpc.Core;
 
 namespace Granary.Benchmarks.Load;

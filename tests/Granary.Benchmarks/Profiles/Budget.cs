@@ -1,6 +1,6 @@
 using System.Globalization;
 using Granary.Benchmarks.Load;
-using Granary.Testing;
+using Granary.TestSupport;
 
 namespace Granary.Benchmarks.Profiles;
 

@@ -1,6 +1,6 @@
 using System.CommandLine;
 using System.Diagnostics;
-using Granary.Testing;
+using Granary.TestSupport;
 
 namespace Granary.Benchmarks.Training;
 

@@ -7,7 +7,7 @@ using Granary.Protos;
 using Granary.Replication.Roles;
 using Granary.Storage.Replicas;
 using Granary.Storage.Stores.Memory;
-using Granary.Testing;
+using Granary.TestSupport;
 using Microsoft.Extensions.DependencyInjection;
 using Orleans.Configuration;
 using Orleans.TestingHost;

@@ -2,7 +2,7 @@ using Granary.Grains.Leases;
 using Granary.Grains.Tests.Cluster;
 using Granary.Mvcc.Auth;
 using Granary.Protos;
-using Granary.Testing;
+using Granary.TestSupport;
 using Microsoft.Extensions.Time.Testing;
 
 namespace Granary.Grains.Tests.Leases;

@@ -3,7 +3,7 @@ using Granary.Grains.Tests.Cluster;
 using Granary.Grains.Watches;
 using Granary.Mvcc.Auth;
 using Granary.Protos;
-using Granary.Testing;
+using Granary.TestSupport;
 using Microsoft.Extensions.DependencyInjection;
 
 namespace Granary.Grains.Tests.Watches;

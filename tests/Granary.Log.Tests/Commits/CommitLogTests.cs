@@ -10,7 +10,7 @@ using Granary.Replication.Commits;
 using Granary.Storage.Replicas;
 using Granary.Storage.Stores;
 using Granary.Storage.Stores.Memory;
-using Granary.Testing;
+using Granary.TestSupport;
 using Microsoft.Extensions.Logging.Abstractions;
 
 namespace Granary.Log.Tests.Commits;

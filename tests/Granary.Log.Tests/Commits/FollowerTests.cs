@@ -3,7 +3,7 @@ using Granary.Mvcc.Evaluation;
 using Granary.Protos;
 using Granary.Replication.Roles;
 using Granary.Storage.Replicas;
-using Granary.Testing;
+using Granary.TestSupport;
 using Microsoft.Extensions.Logging.Abstractions;
 
 namespace Granary.Log.Tests.Commits;

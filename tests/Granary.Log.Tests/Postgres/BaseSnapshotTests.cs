@@ -6,7 +6,7 @@ using Granary.Storage.Replicas;
 using Granary.Storage.Snapshots;
 using Granary.Storage.Stores;
 using Granary.Storage.Stores.Rocks;
-using Granary.Testing;
+using Granary.TestSupport;
 using Microsoft.Extensions.Logging.Abstractions;
 
 namespace Granary.Log.Tests.Postgres;

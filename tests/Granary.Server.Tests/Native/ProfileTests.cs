@@ -3,7 +3,7 @@ using System.IO.Compression;
 using System.Reflection;
 using System.Reflection.Metadata;
 using System.Reflection.PortableExecutable;
-using Granary.Testing;
+using Granary.TestSupport;
 
 namespace Granary.Server.Tests.Native;
 

@@ -6,7 +6,7 @@ using Granary.Mvcc.Auth;
 using Granary.Protos;
 using Granary.Replication.Roles;
 using Granary.Server.InCluster;
-using Granary.Testing;
+using Granary.TestSupport;
 using Grpc.Core;
 using Microsoft.Extensions.DependencyInjection;
 

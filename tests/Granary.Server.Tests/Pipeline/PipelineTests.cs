@@ -6,7 +6,7 @@ using Granary.Client;
 using Granary.Mvcc.Errors;
 using Granary.Protos;
 using Granary.Storage.Replicas;
-using Granary.Testing;
+using Granary.TestSupport;
 using Grpc.Core;
 using Microsoft.Extensions.DependencyInjection;
 

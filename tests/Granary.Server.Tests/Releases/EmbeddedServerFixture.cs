@@ -1,5 +1,5 @@
-using Granary.Testing;
-using ServerProcess = Granary.Testing.Server;
+using Granary.TestSupport;
+using ServerProcess = Granary.TestSupport.Server;
 
 namespace Granary.Server.Tests.Releases;
 

@@ -4,9 +4,9 @@ using System.Text.RegularExpressions;
 using Google.Protobuf;
 using Granary.Client;
 using Granary.Protos;
-using Granary.Testing;
+using Granary.TestSupport;
 using Grpc.Core;
-using ServerProcess = Granary.Testing.Server;
+using ServerProcess = Granary.TestSupport.Server;
 
 namespace Granary.Server.Tests.Releases;
 

@@ -1,0 +1,41 @@
+using System.Net;
+using Grpc.Core;
+using Grpc.Net.Client;
+
+namespace Granary.TestSupport;
+
+/// <summary>Plain-text HTTP/2 channels that add nothing to a call: no proxy, no retries, no limits of their own.</summary>
+public static class Channels
+{
+    public static GrpcChannel To(string address) => ToAny([address]);
+
+    /// <summary>A channel that sends each call to a random server.</summary>
+    public static GrpcChannel ToAny(IReadOnlyList<string> addresses) => GrpcChannel.ForAddress(addresses[0], new GrpcChannelOptions
+    {
+        HttpHandler = addresses.Count == 1 ? Handler() : new AnyServer(addresses) { InnerHandler = Handler() },
+        DisposeHttpClient = true,
+        Credentials = ChannelCredentials.Insecure,
+        MaxReceiveMessageSize = null,
+        MaxSendMessageSize = null,
+        MaxRetryAttempts = null,
+    });
+
+    private static SocketsHttpHandler Handler() => new() { UseProxy = false, EnableMultipleHttp2Connections = true };
+
+    /// <summary>A client for handcrafted request bytes. It uses one HTTP/2 connection and bypasses the gRPC client.</summary>
+    public static HttpClient RawHttp2(string address) => new(new SocketsHttpHandler { UseProxy = false }, disposeHandler: true)
+    {
+        BaseAddress = new Uri(address),
+        DefaultRequestVersion = HttpVersion.Version20,
+        DefaultVersionPolicy = HttpVersionPolicy.RequestVersionExact,
+    };
+
+    private sealed class AnyServer(IReadOnlyList<string> addresses) : DelegatingHandler
+    {
+        protected override Task<HttpResponseMessage> SendAsync(HttpRequestMessage request, CancellationToken cancellationToken)
+        {
+            request.RequestUri = new Uri(new Uri(addresses[Random.Shared.Next(addresses.Count)]), request.RequestUri!.PathAndQuery);
+            return base.SendAsync(request, cancellationToken);
+        }
+    }
+}

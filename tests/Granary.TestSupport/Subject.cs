@@ -1,0 +1,20 @@
+namespace Granary.TestSupport;
+
+/// <summary>
+/// The product under test: Granary, or a second etcd if GRANARY_TEST_SUBJECT=etcd. Every comparison must also hold between two etcds, which
+/// validates the tests themselves.
+/// </summary>
+public static class Subject
+{
+    public static Product Product { get; } = Environment.GetEnvironmentVariable("GRANARY_TEST_SUBJECT") switch
+    {
+        null or "" or "granary" => Product.Granary,
+        "etcd" => Product.Etcd,
+        var other => throw new InvalidOperationException($"GRANARY_TEST_SUBJECT is '{other}': it can be 'granary' or 'etcd'."),
+    };
+
+    public static bool IsGranary => Product == Product.Granary;
+
+    public static Task<Server> Start(CancellationToken cancellationToken, params string[] flags) =>
+        Server.Start(Product, cancellationToken, flags);
+}

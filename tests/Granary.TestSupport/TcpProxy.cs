@@ -1,0 +1,214 @@
+using System.Collections.Concurrent;
+using System.Net;
+using System.Net.Sockets;
+
+namespace Granary.TestSupport;
+
+/// <summary>
+/// A loopback TCP proxy between clients and a server. It can cut connections in one or both directions, or slow them down.
+/// </summary>
+public sealed class TcpProxy : IAsyncDisposable
+{
+    private const int TricklingBytes = 512;
+
+    private static readonly TimeSpan TricklingPause = TimeSpan.FromMilliseconds(5);
+
+    private readonly TcpListener _listener;
+    private readonly CancellationTokenSource _stopping = new();
+    private readonly ConcurrentDictionary<Link, byte> _links = new();
+    private readonly Task _accepting;
+    private volatile Wire _wire = Wire.Whole;
+    private volatile int _silencedProcess;
+
+    private TcpProxy(int target)
+    {
+        Target = target;
+        Port = LoopbackPorts.Take();
+        _listener = new TcpListener(IPAddress.Loopback, Port);
+        _listener.Start();
+        _accepting = Accept();
+    }
+
+    /// <summary>How the proxy treats traffic.</summary>
+    public enum Wire
+    {
+        /// <summary>All data is forwarded.</summary>
+        Whole,
+
+        /// <summary>Every connection is closed, and new ones are refused.</summary>
+        Cut,
+
+        /// <summary>All data is dropped without closing connections, as when a cable is pulled.</summary>
+        Silent,
+
+        /// <summary>Client data is forwarded, and the connection is closed when the server responds.</summary>
+        CutAtAnswer,
+
+        /// <summary>Data is forwarded slowly, in small chunks.</summary>
+        Trickling,
+
+        /// <summary>
+        /// The server sees the end of the stream on existing connections, and their clients notice nothing. New connections work normally.
+        /// </summary>
+        HalfClosed,
+    }
+
+    public int Port { get; }
+
+    /// <summary>The port to which new connections go. Changing it acts like changing a DNS record.</summary>
+    public int Target { get; set; }
+
+    /// <summary>The number of connections that were closed with a response in flight.</summary>
+    public int AnswersCut { get; private set; }
+
+    public static TcpProxy To(int port) => new(port);
+
+    public void Set(Wire wire)
+    {
+        _wire = wire;
+        foreach (var link in _links.Keys)
+        {
+            if (wire == Wire.Cut)
+            {
+                link.Close();
+            }
+            else if (wire == Wire.HalfClosed)
+            {
+                link.HalfClose();
+            }
+        }
+    }
+
+    /// <summary>Drops all data on the connections of one client process, until <see cref="EndSilence"/>.</summary>
+    public void Silence(int processId)
+    {
+        _silencedProcess = processId;
+        foreach (var link in _links.Keys)
+        {
+            link.IsSilent = ProcessSockets.IsOwner(processId, link.ClientPort, Port);
+        }
+    }
+
+    /// <summary>Ends any silence, and closes the connections that it affected, because the dropped data is not retransmitted.</summary>
+    public void EndSilence()
+    {
+        if (_wire == Wire.Silent)
+        {
+            Set(Wire.Cut);
+            Set(Wire.Whole);
+        }
+
+        _silencedProcess = 0;
+        _links.Keys.Where(static link => link.IsSilent).ToList().ForEach(static link => link.Close());
+    }
+
+    public async ValueTask DisposeAsync()
+    {
+        await _stopping.CancelAsync();
+        _listener.Stop();
+        Set(Wire.Cut);
+        await _accepting.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        _stopping.Dispose();
+    }
+
+    private async Task Accept()
+    {
+        while (!_stopping.IsCancellationRequested)
+        {
+            var client = await _listener.AcceptTcpClientAsync(_stopping.Token);
+            if (_wire == Wire.Cut)
+            {
+                client.Dispose();
+                continue;
+            }
+
+            _ = Serve(client);
+        }
+    }
+
+    private async Task Serve(TcpClient client)
+    {
+        // Requests and responses are small, and must not wait for each other's acknowledgements.
+        client.NoDelay = true;
+        var link = new Link(client, new TcpClient { NoDelay = true });
+        _links.TryAdd(link, 0);
+        link.IsSilent |= _silencedProcess is not 0 and var silenced && ProcessSockets.IsOwner(silenced, link.ClientPort, Port) && _silencedProcess != 0;
+        try
+        {
+            await link.Server.ConnectAsync(IPAddress.Loopback, Target, _stopping.Token);
+            await Task.WhenAny(
+                Pass(link.Client.GetStream(), link.Server.GetStream(), areAnswers: false, link),
+                Pass(link.Server.GetStream(), link.Client.GetStream(), areAnswers: true, link));
+        }
+        catch (Exception exception) when (exception is SocketException or OperationCanceledException or ObjectDisposedException)
+        {
+            // The server is not listening.
+        }
+        finally
+        {
+            link.Close();
+            _links.TryRemove(link, out _);
+        }
+    }
+
+    private async Task Pass(NetworkStream from, NetworkStream to, bool areAnswers, Link link)
+    {
+        var buffer = new byte[64 << 10];
+        try
+        {
+            while (await from.ReadAsync(buffer, _stopping.Token) is > 0 and var count)
+            {
+                if (_wire == Wire.CutAtAnswer && areAnswers)
+                {
+                    AnswersCut++;
+                    link.Close();
+                    return;
+                }
+
+                for (var sent = 0; sent < count && _wire != Wire.Silent && !link.IsSilent;)
+                {
+                    var piece = _wire == Wire.Trickling ? Math.Min(TricklingBytes, count - sent) : count - sent;
+                    await to.WriteAsync(buffer.AsMemory(sent, piece), _stopping.Token);
+                    sent += piece;
+                    if (_wire == Wire.Trickling)
+                    {
+                        await Task.Delay(TricklingPause, _stopping.Token);
+                    }
+                }
+            }
+        }
+        catch (Exception exception) when (exception is IOException or OperationCanceledException or ObjectDisposedException)
+        {
+            // One side closed the connection.
+        }
+    }
+
+    private sealed class Link(TcpClient client, TcpClient server)
+    {
+        public TcpClient Client => client;
+
+        public TcpClient Server => server;
+
+        public int ClientPort { get; } = ((IPEndPoint)client.Client.RemoteEndPoint!).Port;
+
+        public bool IsSilent { get; set; }
+
+        public void Close()
+        {
+            Client.Dispose();
+            Server.Dispose();
+        }
+
+        public void HalfClose()
+        {
+            try
+            {
+                Server.Client?.Shutdown(SocketShutdown.Send);
+            }
+            catch (Exception exception) when (exception is SocketException or ObjectDisposedException)
+            {
+                // The socket is not connected yet, or is already closed.
+            }
+        }
+    }
+}

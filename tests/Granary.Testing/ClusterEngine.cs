@@ -1,8 +1,0 @@
-namespace Granary.Testing;
-
-/// <summary>The engine of a Granary cluster.</summary>
-public enum ClusterEngine
-{
-    Raft,
-    Postgres,
-}
