@@ -1,8 +1,6 @@
 using System.Globalization;
-using Granary.Client;
 using Granary.Orleans;
 using Microsoft.Extensions.Configuration;
-using Microsoft.Extensions.DependencyInjection;
 using Orleans;
 using Orleans.GrainDirectory;
 using Orleans.Hosting;
@@ -24,33 +22,13 @@ internal static class ProviderBuilders
 {
     public const string Type = "Granary";
 
-    private const string ConnectionName = "granary";
-
-    private static readonly string[] ConnectionSettings = ["ConnectionString", "ConnectionName"];
-
-    // All providers share one client. The application's own options come first, in whichever order they are registered.
-    private static void AddClient(IServiceCollection services, IConfigurationSection section)
-    {
-        if (Array.Find(ConnectionSettings, name => section[name] is not null) is { } setting)
-        {
-            throw new InvalidOperationException($"{section.Path}:{setting} is not supported, because all Granary providers share one client. Set ConnectionStrings:{ConnectionName}.");
-        }
-
-        services.AddGranaryClient(static _ => { }).AddOptions<GranaryClientOptions>().PostConfigure<IConfiguration>(static (options, configuration) =>
-        {
-            if (options.Endpoints.Count == 0)
-            {
-                options.UseConnectionString(configuration.GetConnectionString(ConnectionName)
-                    ?? throw new InvalidOperationException($"ProviderType={Type} needs a server: set ConnectionStrings:{ConnectionName}, or call AddGranaryClient."));
-            }
-        });
-    }
-
     internal sealed class Clustering : IProviderBuilder<ISiloBuilder>, IProviderBuilder<IClientBuilder>
     {
-        public void Configure(ISiloBuilder builder, string? name, IConfigurationSection configurationSection) => AddClient(builder.UseGranaryClustering().Services, configurationSection);
+        public void Configure(ISiloBuilder builder, string? name, IConfigurationSection configurationSection) =>
+            ProviderClient.Add(builder.UseGranaryClustering().Services, configurationSection);
 
-        public void Configure(IClientBuilder builder, string? name, IConfigurationSection configurationSection) => AddClient(builder.UseGranaryClustering().Services, configurationSection);
+        public void Configure(IClientBuilder builder, string? name, IConfigurationSection configurationSection) =>
+            ProviderClient.Add(builder.UseGranaryClustering().Services, configurationSection);
     }
 
     internal sealed class GrainStorage : IProviderBuilder<ISiloBuilder>
@@ -60,13 +38,14 @@ internal static class ProviderBuilders
             builder.AddGranaryGrainStorage(name!, options => options.PieceBytes = configurationSection[nameof(options.PieceBytes)] is not { } text ? options.PieceBytes
                 : int.TryParse(text, CultureInfo.InvariantCulture, out var bytes) ? bytes
                 : throw new InvalidOperationException($"{configurationSection.Path}:{nameof(options.PieceBytes)} must be a number of bytes."));
-            AddClient(builder.Services, configurationSection);
+            ProviderClient.Add(builder.Services, configurationSection);
         }
     }
 
     internal sealed class Reminders : IProviderBuilder<ISiloBuilder>
     {
-        public void Configure(ISiloBuilder builder, string? name, IConfigurationSection configurationSection) => AddClient(builder.UseGranaryReminderService().Services, configurationSection);
+        public void Configure(ISiloBuilder builder, string? name, IConfigurationSection configurationSection) =>
+            ProviderClient.Add(builder.UseGranaryReminderService().Services, configurationSection);
     }
 
     internal sealed class GrainDirectory : IProviderBuilder<ISiloBuilder>
@@ -75,7 +54,7 @@ internal static class ProviderBuilders
         public void Configure(ISiloBuilder builder, string? name, IConfigurationSection configurationSection)
         {
             var isDefault = string.Equals(name, GrainDirectoryAttribute.DEFAULT_GRAIN_DIRECTORY, StringComparison.OrdinalIgnoreCase);
-            AddClient((isDefault ? builder.UseGranaryGrainDirectoryAsDefault() : builder.AddGranaryGrainDirectory(name!)).Services, configurationSection);
+            ProviderClient.Add((isDefault ? builder.UseGranaryGrainDirectoryAsDefault() : builder.AddGranaryGrainDirectory(name!)).Services, configurationSection);
         }
     }
 

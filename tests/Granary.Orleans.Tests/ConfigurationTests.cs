@@ -3,6 +3,7 @@ using Granary.Client;
 using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
+using Microsoft.Extensions.Options;
 using Orleans;
 
 namespace Granary.Orleans.Tests;
@@ -30,6 +31,66 @@ public sealed class ConfigurationTests
         await client.StopAsync(Stop);
         await silo.StopAsync(Stop);
     }
+
+    [Fact]
+    public void A_service_key_names_the_connection_string()
+    {
+        using var silo = WithServiceKeys("store", "store").UseOrleans(static _ => { }).Build();
+
+        Assert.IsType<GranaryClient>(silo.Services.GetRequiredService<IGranaryClient>());
+        Assert.Equal(["http://127.0.0.1:1"], silo.Services.GetRequiredService<IOptions<GranaryClientOptions>>().Value.Endpoints);
+    }
+
+    [Fact]
+    public void A_service_key_prefers_the_keyed_client()
+    {
+        var builder = WithServiceKeys("", "keyed").UseOrleans(static _ => { });
+        builder.Services.AddKeyedSingleton<IGranaryClient>("keyed", static (_, _) => new GranaryClient("http://127.0.0.1:2"));
+        using var silo = builder.Build();
+
+        Assert.Same(silo.Services.GetRequiredKeyedService<IGranaryClient>("keyed"), silo.Services.GetRequiredService<IGranaryClient>());
+    }
+
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public void A_service_key_rejects_the_applications_client_of_another_store(bool isClientFirst)
+    {
+        var builder = WithServiceKeys("store", "store");
+        Action[] steps = [() => builder.Services.AddGranaryClient("http://127.0.0.1:2"), () => builder.UseOrleans(static _ => { })];
+        Array.ForEach(isClientFirst ? steps : [steps[1], steps[0]], static step => step());
+        using var services = builder.Services.BuildServiceProvider();
+
+        var error = Assert.Throws<InvalidOperationException>(services.GetRequiredService<IGranaryClient>);
+        Assert.Contains("other endpoints than ConnectionStrings:store", error.Message, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public void Providers_with_different_service_keys_are_rejected()
+    {
+        var error = Assert.Throws<InvalidOperationException>(static () => WithServiceKeys("store", "other").UseOrleans(static _ => { }));
+        Assert.Contains("Orleans:Reminders:ServiceKey is other", error.Message, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public void A_service_key_without_a_connection_string_is_reported_by_its_name()
+    {
+        using var services = WithServiceKeys("absent", "absent").UseOrleans(static _ => { }).Services.BuildServiceProvider();
+
+        var error = Assert.Throws<InvalidOperationException>(services.GetRequiredService<IGranaryClient>);
+        Assert.Contains("set ConnectionStrings:absent", error.Message, StringComparison.Ordinal);
+    }
+
+    // The settings that Aspire passes. These hosts are never started, so no client connects.
+    private static HostApplicationBuilder WithServiceKeys(string clustering, string reminders) => Builder($$"""
+        {
+          "ConnectionStrings": { "store": "http://127.0.0.1:1" },
+          "Orleans": {
+            "Clustering": { "ProviderType": "Granary", "ServiceKey": "{{clustering}}" },
+            "Reminders": { "ProviderType": "Granary", "ServiceKey": "{{reminders}}" }
+          }
+        }
+        """);
 
     private static HostApplicationBuilder Builder(string json)
     {
