@@ -32,6 +32,8 @@ public sealed class DependencyTests
         ["DataProtection"] = ["Client"],
         ["DistributedLock"] = ["Client"],
         ["Orleans"] = ["Client"],
+        ["Aspire"] = ["Client"],
+        ["Aspire.Hosting"] = [],
     };
 
     [Fact]
