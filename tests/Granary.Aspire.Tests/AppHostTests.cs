@@ -91,6 +91,17 @@ public sealed class AppHostTests(RunningSample sample) : IClassFixture<RunningSa
         Assert.Null(await store.GetAsync("only/cached", Stop));
     }
 
+    [Fact]
+    public async Task A_missing_program_fails_only_its_resource_and_logs_the_remedy()
+    {
+        var failed = await sample.App.ResourceNotifications
+            .WaitForResourceAsync("missing", static change => change.Snapshot.State?.Text == KnownResourceStates.FailedToStart, Stop).WaitAsync(RunningSample.Timeout, Stop);
+
+        var lines = sample.App.Services.GetRequiredService<ResourceLoggerService>().WatchAsync(failed.ResourceId).SelectMany(static batch => batch);
+        Assert.True(await lines.AnyAsync(static line => line.Content.Contains("does not exist. Install Granary", StringComparison.Ordinal), Stop)
+            .AsTask().WaitAsync(TimeSpan.FromSeconds(30), Stop));
+    }
+
     [Theory]
     [InlineData("store", true)]
     [InlineData("cache", false)]

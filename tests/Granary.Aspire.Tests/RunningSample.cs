@@ -3,7 +3,9 @@ using Microsoft.Extensions.Logging;
 
 namespace Granary.Aspire.Tests;
 
-/// <summary>The sample's app host, with the orchestrator, the dashboard and a second server, <c>cache</c>, that keeps its data in memory.</summary>
+/// <summary>
+/// The sample's app host, with the orchestrator, the dashboard and two more servers: <c>cache</c> keeps its data in memory, and <c>missing</c> has no program.
+/// </summary>
 public sealed class RunningSample : IAsyncLifetime
 {
     public static readonly TimeSpan Timeout = TimeSpan.FromSeconds(180);
@@ -25,6 +27,7 @@ public sealed class RunningSample : IAsyncLifetime
             Stop);
         builder.Services.AddLogging(static logging => logging.AddFilter("System.Net.Http", LogLevel.Warning));
         builder.AddGranary("cache", program: GranaryProgram.UnderTest);
+        builder.AddGranary("missing", program: Path.Combine(_directory, "granary"));
 
         // Aspire starts the service with dotnet run, which has telemetry and an update check of its own.
         builder.CreateResourceBuilder<ProjectResource>("service")
