@@ -1,0 +1,31 @@
+{{- if .Values.networkPolicy.enabled -}}
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  name: {{ include "granary.name" . }}
+  namespace: {{ .Release.Namespace | quote }}
+  labels: {{- include "granary.labels" . | nindent 4 }}
+spec:
+  podSelector:
+    matchLabels: {{- include "granary.memberLabels" . | nindent 6 }}
+  policyTypes: [Ingress]
+  ingress:
+    - ports: [{ port: 2380, protocol: TCP }]
+      from:
+        - podSelector:
+            matchLabels: {{- include "granary.memberLabels" . | nindent 14 }}
+    - ports: [{ port: 2379, protocol: TCP }]
+      {{- with .Values.networkPolicy.clientsFrom }}
+      from:
+        # The members, and the Job that enables authentication.
+        - podSelector:
+            matchLabels: {{- include "granary.releaseLabels" $ | nindent 14 }}
+        {{- range . }}
+        - {{ toJson . }}
+        {{- end }}
+      {{- end }}
+    - ports: [{ port: 2381, protocol: TCP }]
+      {{- with .Values.networkPolicy.metricsFrom }}
+      from: {{ toJson . }}
+      {{- end }}
+{{- end }}

@@ -1,0 +1,12 @@
+{{- if .Values.podDisruptionBudget.enabled -}}
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: {{ include "granary.name" . }}
+  namespace: {{ .Release.Namespace | quote }}
+  labels: {{- include "granary.labels" . | nindent 4 }}
+spec:
+  maxUnavailable: {{ int .Values.podDisruptionBudget.maxUnavailable }}
+  selector:
+    matchLabels: {{- include "granary.memberLabels" . | nindent 6 }}
+{{- end }}

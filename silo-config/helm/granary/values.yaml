@@ -1,0 +1,154 @@
+# docs/operations/helm.md is the manual of this chart. Every Secret named here must exist in the release's namespace.
+
+image:
+  # Required. No image is published: build silo-config/container/Dockerfile and push it to your registry.
+  repository: ""
+  # The default is the chart's appVersion.
+  tag: ""
+  pullPolicy: IfNotPresent
+# Names of Secrets.
+imagePullSecrets: []
+
+# raft or postgres. It cannot be changed later.
+engine: raft
+
+# The number of members. On Raft, changing it does not change the membership: see raft.confirmReplicas.
+replicas: 3
+
+raft:
+  # To scale, run `etcdctl member add` or `member remove`, and then set both this and replicas to the new number.
+  confirmReplicas: 0
+  # What a member with an empty volume does: new founds a cluster, and existing only joins one.
+  # auto is new until an upgrade finds a ready member. `helm template` cannot see the cluster, so there auto is always new.
+  initialClusterState: auto
+
+postgres:
+  # A Secret with the connection string, and its key.
+  existingSecret: ""
+  secretKey: connection
+  # Each cluster needs its own. It cannot be changed later.
+  schema: granary
+
+tls:
+  client:
+    # A Secret with tls.crt and tls.key, valid for NAME.NAMESPACE.svc and *.NAME-peers.NAMESPACE.svc. Without it, clients use plain HTTP.
+    existingSecret: ""
+    # Require a client certificate from the CA in that Secret's ca.crt.
+    clientCertAuth: false
+  peer:
+    # A Secret with tls.crt, tls.key and ca.crt, valid for *.NAME-peers.NAMESPACE.svc as a server and as a client.
+    # Without it, members generate certificates, which on Raft encrypt but do not authenticate.
+    existingSecret: ""
+
+auth:
+  # Run a Job after each install and upgrade that creates the user root and enables authentication.
+  enabled: false
+  # A Secret with root's password, and its key.
+  existingSecret: ""
+  secretKey: password
+  # With tls.client.clientCertAuth: a Secret with the Job's client certificate, as tls.crt and tls.key.
+  clientCertSecret: ""
+  # Any image with a POSIX shell, od and curl. Granary's own has none of them.
+  image:
+    repository: curlimages/curl
+    tag: 8.11.1
+    pullPolicy: IfNotPresent
+  resources:
+    requests: { cpu: 10m, memory: 16Mi }
+    limits: { memory: 64Mi }
+
+backup:
+  # s3://BUCKET/PREFIX, or file:///backup with existingClaim. Empty for no backup.
+  url: ""
+  interval: 10s
+  baseInterval: 24h
+  retention: 7d
+  s3:
+    region: ""
+    # A Secret with AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY. Without it, the service account's or the node's role is used.
+    existingSecret: ""
+  # A ReadWriteMany PersistentVolumeClaim that every member mounts at /backup.
+  existingClaim: ""
+  encryption:
+    # A Secret with the output of `openssl rand -hex 32`, and its key.
+    existingSecret: ""
+    secretKey: key
+
+# The history that automatic compaction keeps, as a duration. "0" keeps all of it, until the quota is reached.
+autoCompactionRetention: "0"
+# The size at which the store rejects writes. Leave the volume at least three times as large.
+quotaBackendBytes: 2Gi
+logLevel: info
+logFormat: json
+
+# Further flags, each as --name or --name=value. $(NAME) is not expanded here or in extraEnv.
+extraArgs: []
+extraEnv: []
+extraVolumes: []
+extraVolumeMounts: []
+
+# Kubernetes does not allow these to be changed later.
+persistence:
+  # Only the PostgreSQL engine can do without a volume. Each new pod then copies the store from the database.
+  enabled: true
+  size: 10Gi
+  # Empty for the default class.
+  storageClass: ""
+
+# Listen only on the pod's primary IP address instead of on all interfaces. `kubectl port-forward` then cannot connect.
+listenOnPodIP: false
+
+service:
+  type: ClusterIP
+  annotations: {}
+
+serviceAccount:
+  annotations: {}
+
+# Admits only members to the peer port, where a connection has full access.
+networkPolicy:
+  enabled: true
+  # NetworkPolicy peers that may reach the client port and the metrics port. Empty for all.
+  clientsFrom: []
+  metricsFrom: []
+
+podDisruptionBudget:
+  enabled: true
+  maxUnavailable: 1
+
+# Needs the Prometheus Operator.
+serviceMonitor:
+  enabled: false
+  interval: 30s
+  labels: {}
+
+resources:
+  requests: { cpu: 500m, memory: 512Mi }
+
+# One day: a member waits indefinitely for a majority or the database, and copying a large store can take long. A member that cannot start exits.
+startupProbe: { periodSeconds: 2, timeoutSeconds: 8, failureThreshold: 43200 }
+livenessProbe: { periodSeconds: 10, timeoutSeconds: 8, failureThreshold: 6 }
+readinessProbe: { periodSeconds: 3, timeoutSeconds: 3, failureThreshold: 3 }
+
+# These meet the Pod Security level restricted. 1654 is the image's user.
+podSecurityContext:
+  runAsNonRoot: true
+  runAsUser: 1654
+  runAsGroup: 1654
+  fsGroup: 1654
+  fsGroupChangePolicy: OnRootMismatch
+  seccompProfile: { type: RuntimeDefault }
+securityContext:
+  allowPrivilegeEscalation: false
+  readOnlyRootFilesystem: true
+  capabilities: { drop: [ALL] }
+
+podLabels: {}
+podAnnotations: {}
+priorityClassName: ""
+nodeSelector: {}
+tolerations: []
+topologySpreadConstraints: []
+# Whether members run on different nodes: preferred, required or none. affinity.podAntiAffinity replaces it.
+podAntiAffinity: preferred
+affinity: {}
