@@ -6,7 +6,7 @@ namespace Granary.TestSupport;
 /// A thread that lives as long as the process. Linux sends a child its parent-death signal when the thread that started it exits, not the
 /// process, and thread pool threads exit when idle.
 /// </summary>
-internal static class LastingThread
+public static class LastingThread
 {
     private static readonly BlockingCollection<Action> Work = [];
 

@@ -2,6 +2,7 @@ using System.Net.Http.Headers;
 using System.Net.Security;
 using System.Security.Cryptography.X509Certificates;
 using System.Text.Json;
+using System.Text.Json.Nodes;
 
 namespace Granary.Integration.Tests.Kubernetes;
 
@@ -47,6 +48,9 @@ internal sealed class ControlPlane : IAsyncDisposable
     /// <summary>Calls the API server as an administrator.</summary>
     public HttpClient Http { get; }
 
+    /// <summary>The administrator's kubeconfig file.</summary>
+    public string ConfigurationFile => Path.Combine(_home, "kubeconfig");
+
     /// <summary>Starts all three, and returns when the API server is ready.</summary>
     /// <param name="store">The API server's flags that locate its store.</param>
     /// <param name="cancellationToken">A token that cancels the operation.</param>
@@ -72,6 +76,10 @@ internal sealed class ControlPlane : IAsyncDisposable
 
     /// <summary>Creates objects from JSON documents.</summary>
     public Task Create(string objects, CancellationToken cancellationToken) => Kubectl(objects, ["create", "-f", "-"], cancellationToken);
+
+    /// <summary>Reads the object or the list at a path of the API.</summary>
+    public async Task<JsonNode> Get(string path, CancellationToken cancellationToken) =>
+        JsonNode.Parse(await Http.GetStringAsync(new Uri(path, UriKind.Relative), cancellationToken))!;
 
     /// <summary>The number of objects that <c>kubectl get</c> returns for the arguments.</summary>
     public async Task<int> Count(CancellationToken cancellationToken, params string[] arguments) =>
@@ -103,8 +111,6 @@ internal sealed class ControlPlane : IAsyncDisposable
 
         Directory.Delete(_home, recursive: true);
     }
-
-    private string ConfigurationFile => Path.Combine(_home, "kubeconfig");
 
     private async Task<string> Kubectl(string input, string[] arguments, CancellationToken cancellationToken)
     {

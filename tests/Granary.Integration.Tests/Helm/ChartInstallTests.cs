@@ -1,0 +1,193 @@
+using System.Security.Cryptography;
+using System.Text.Json;
+using Granary.Integration.Tests.Kubernetes;
+
+namespace Granary.Integration.Tests.Helm;
+
+/// <summary>Installs the chart with Helm into the real Kubernetes control plane, and runs the resulting pods as processes.</summary>
+/// <remarks>The pods share one loopback interface, so a release with several members sets <c>listenOnPodIP</c>.</remarks>
+[Trait(Tier.Name, Tier.Full)]
+public sealed class ChartInstallTests(SecuredStore store) : IntegrationTest, IClassFixture<SecuredStore>
+{
+    // YAML, JSON, a shell and the kubelet would each change this text if it were not escaped.
+    private const string AwkwardText = """a "b" 'c' \n #d $(POD_NAME) $$ {{e}} é""";
+
+    [Fact]
+    public async Task Raft_members_form_a_cluster_with_TLS_authentication_and_backup_and_survive_a_rolling_upgrade()
+    {
+        const string Values = """
+            listenOnPodIP: true
+            tls: {client: {existingSecret: server, clientCertAuth: true}, peer: {existingSecret: peer}}
+            auth: {enabled: true, existingSecret: root, clientCertSecret: job}
+            backup: {url: "file:///backup", interval: 1s, existingClaim: backup, encryption: {existingSecret: backup-key}}
+            """;
+        await using var release = await Release.Prepare(store.Kubernetes, "secure");
+        var files = release.Node.Volume("files");
+        var authority = new Authority(files, "ca");
+        var client = authority.Issue("client", hasAddress: false);
+        var backupKey = Path.Combine(files, "backup.key");
+        await File.WriteAllTextAsync(backupKey, RandomNumberGenerator.GetHexString(64) + "\n", Stop);
+        await release.CreateTlsSecret("server", authority, authority.Issue("server", "granary.secure.svc", hasAddress: false));
+        await release.CreateTlsSecret("peer", authority, authority.Issue("peer", "*.granary-peers.secure.svc", hasAddress: false));
+        await release.CreateTlsSecret("job", authority, client);
+        await release.CreateSecret("root", ("password", "secret"));
+        await release.CreateSecret("backup-key", ("key", await File.ReadAllTextAsync(backupKey, Stop)));
+
+        Assert.Contains("https://granary.secure.svc:2379", await release.Apply(Values), StringComparison.Ordinal);
+
+        string[] anonymous = ["--endpoints=https://granary.secure.svc:2379", $"--cacert={authority.CertificateFile}", $"--cert={client.CertificateFile}", $"--key={client.KeyFile}"];
+        string[] root = [.. anonymous, "--user=root:secret"];
+        Assert.Equal(["granary-0", "granary-1", "granary-2"], (await StartedMembers(release, root)).Keys);
+        Assert.Contains("permission denied", (await release.TryEtcdctl([.. anonymous, "put", "color", "red"])).Error, StringComparison.Ordinal);
+        await release.Etcdctl([.. root, "put", "color", "blue"]);
+
+        await release.Apply(Values, "logFormat=text");
+
+        Assert.Equal(6, release.Kubelet.Pods.Count(static pod => !IsJob(pod)));
+        Assert.Equal("blue", await release.Etcdctl([.. root, "get", "color", "--print-value-only"]));
+        var backup = $"file://{release.Node.Volume("backup")}";
+        await release.Etcdctl([.. root, "del", "color"]);
+        await Eventually.Holds(
+            "the backup has the deletion",
+            async () => (await Tool.Granary(Stop, "backup", "changes", backup, "--deletions", "--key-file", backupKey)).Output.Contains("color", StringComparison.Ordinal),
+            Generous,
+            Stop);
+        Assert.NotEqual(0, (await Tool.Granary(Stop, "backup", "verify", backup)).ExitCode);
+    }
+
+    [Fact]
+    public async Task Raft_members_are_added_removed_and_replaced_as_the_manual_describes()
+    {
+        const string Values = "listenOnPodIP: true";
+        const string FirstMember = "--endpoints=granary-0.granary-peers.scale.svc:2379";
+        await using var release = await Release.Prepare(store.Kubernetes, "scale");
+        await release.Apply(Values);
+
+        Assert.Contains("run `etcdctl member add`", (await release.TryApply(Values, "replicas=4")).Error, StringComparison.Ordinal);
+        Assert.Contains("engine cannot change", (await release.TryApply(Values, "engine=postgres", "postgres.existingSecret=db")).Error, StringComparison.Ordinal);
+
+        await AddMember("granary-3");
+        await release.Apply(Values, "replicas=4", "raft.confirmReplicas=4");
+        var members = await StartedMembers(release, FirstMember);
+        Assert.Equal(["granary-0", "granary-1", "granary-2", "granary-3"], members.Keys);
+
+        await release.Etcdctl(FirstMember, "member", "remove", members["granary-3"]);
+        await release.Kubelet.RunUntil("the removed member exits", () => Task.FromResult(release.Kubelet.Pods[3].ExitCode is not null), Stop);
+        await release.Apply(Values, "replicas=3", "raft.confirmReplicas=3");
+        Assert.Equal(["granary-0", "granary-1", "granary-2"], (await StartedMembers(release, FirstMember)).Keys);
+
+        // Neither change has restarted another member.
+        Assert.Equal(4, release.Kubelet.Pods.Count);
+
+        // The manual's steps for a lost volume.
+        var lost = release.Kubelet.Pods[2];
+        await release.Etcdctl(FirstMember, "member", "remove", members[lost.Name]);
+        await release.Kubelet.RunUntil("the removed member exits", () => Task.FromResult(lost.ExitCode is not null), Stop);
+        await AddMember(lost.Name);
+        Directory.Delete(release.Node.Volume($"data-{lost.Name}"), recursive: true);
+        await release.Kubectl("delete", "pod", lost.Name, "--wait=false");
+        await release.Kubelet.RunUntil("its new pod is ready", () => Task.FromResult(release.Kubelet.Pods is [_, _, _, _, { Status.IsReady: true }]), Stop);
+        Assert.NotEqual(members[lost.Name], (await StartedMembers(release, FirstMember))[lost.Name]);
+
+        Task AddMember(string name) => Eventually.Holds(
+            "the cluster accepts a member",
+            async () => (await release.TryEtcdctl(FirstMember, "member", "add", name, $"--peer-urls=https://{name}.granary-peers.scale.svc:2380")).ExitCode == 0,
+            Generous,
+            Stop);
+    }
+
+    [Fact]
+    public async Task PostgreSQL_members_form_a_cluster_and_authentication_is_set_up_once()
+    {
+        const string Values = """
+            listenOnPodIP: true
+            engine: postgres
+            replicas: 2
+            postgres: {existingSecret: db, schema: "My $(POD_NAME) #1"}
+            persistence: {enabled: false}
+            auth: {enabled: true, existingSecret: root}
+            extraVolumes: [{name: socket, persistentVolumeClaim: {claimName: socket}}]
+            extraVolumeMounts: [{name: socket, mountPath: /run/postgresql}]
+            """;
+        await using var release = await Release.Prepare(store.Kubernetes, "postgres");
+
+        // The node cannot reach this machine's ports, so the members connect through a socket file.
+        await using var database = await PostgresServer.Start(Stop);
+        await database.Kill(Stop);
+        await database.StartAgain(Stop, "-k", release.Node.Volume("socket"));
+        await release.CreateSecret("db", ("connection", $"host=/run/postgresql port={database.Port} user=granary dbname=postgres"));
+        await release.CreateSecret("root", ("password", AwkwardText + "\n"));
+
+        await release.Apply(Values);
+
+        static string[] Root(int member) => [$"--endpoints=granary-{member}.granary-peers.postgres.svc:2379", "--user=root", $"--password={AwkwardText}"];
+        await release.Etcdctl([.. Root(0), "put", "color", "blue"]);
+        Assert.Equal(1L, await database.Execute("SELECT count(*) FROM pg_namespace WHERE nspname = 'My $(POD_NAME) #1'", Stop));
+        var auth = await release.Etcdctl([.. Root(1), "auth", "status"]);
+        Assert.Contains("Authentication Status: true", auth, StringComparison.Ordinal);
+
+        await release.Apply(Values, "replicas=3");
+
+        Assert.Equal("blue", await release.Etcdctl([.. Root(2), "get", "color", "--print-value-only"]));
+        Assert.Equal(auth, await release.Etcdctl([.. Root(2), "auth", "status"]));
+        Assert.Contains("postgres.schema cannot change", (await release.TryApply(Values, "postgres.schema=other")).Error, StringComparison.Ordinal);
+
+        await release.CreateSecret("wrong", ("password", "wrong"));
+        Assert.NotEqual(0, (await release.TryApply(Values, "replicas=3", "auth.existingSecret=wrong")).ExitCode);
+        Assert.Contains("root's password is not the one in the Secret", release.Kubelet.Pods.Last(IsJob).Log, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task A_member_listens_on_all_addresses_is_monitored_and_receives_values_unchanged()
+    {
+        // The Prometheus Operator's definition is not available here. This one accepts any fields.
+        await store.Kubernetes.Create(
+            """
+            {"apiVersion": "apiextensions.k8s.io/v1", "kind": "CustomResourceDefinition", "metadata": {"name": "servicemonitors.monitoring.coreos.com"},
+             "spec": {"group": "monitoring.coreos.com", "scope": "Namespaced", "names": {"plural": "servicemonitors", "kind": "ServiceMonitor"},
+              "versions": [{"name": "v1", "served": true, "storage": true,
+               "schema": {"openAPIV3Schema": {"type": "object", "x-kubernetes-preserve-unknown-fields": true}}}]}}
+            """,
+            Stop);
+        await using var release = await Release.Prepare(store.Kubernetes, "single");
+        await release.Kubectl("wait", "--for=condition=Established", "crd/servicemonitors.monitoring.coreos.com", "--timeout=120s");
+        var text = JsonSerializer.Serialize(AwkwardText);
+
+        await release.Apply(
+            $$$"""
+            replicas: 1
+            serviceMonitor: {enabled: true, labels: {release: "true"}}
+            extraArgs: [{{{JsonSerializer.Serialize($"--audit-log=/data/{AwkwardText}")}}}]
+            extraEnv: [{name: TEXT, value: {{{text}}}}]
+            podAnnotations: {text: {{{text}}}}
+            podLabels: {version: "1.10"}
+            imagePullSecrets: ["123"]
+            nodeSelector: {storage: "yes"}
+            tolerations: [{key: storage, operator: Exists}]
+            topologySpreadConstraints: [{maxSkew: 1, topologyKey: topology.kubernetes.io/zone, whenUnsatisfiable: ScheduleAnyway}]
+            podAntiAffinity: required
+            networkPolicy: {clientsFrom: [{podSelector: {}}], metricsFrom: [{namespaceSelector: {}}]}
+            """);
+
+        await release.Etcdctl("--endpoints=localhost:2379", "put", "color", "blue");
+        Assert.True(File.Exists(Path.Combine(release.Node.Volume("data-granary-0"), AwkwardText)));
+        var pod = release.Kubelet.Pods.Single();
+        Assert.Equal(AwkwardText, (await Container.Resolve(pod.Manifest, pod.Address, store.Kubernetes, release.Node, Stop)).Variables["TEXT"]);
+        Assert.Equal($"{AwkwardText} 1.10", await release.Kubectl("get", "pod/granary-0", "--output=jsonpath={.metadata.annotations.text} {.metadata.labels.version}"));
+
+        var monitor = (await store.Kubernetes.Get("/apis/monitoring.coreos.com/v1/namespaces/single/servicemonitors/granary", Stop))["spec"]!;
+        var selector = string.Join(',', monitor["selector"]!["matchLabels"]!.AsObject().Select(static label => $"{label.Key}={label.Value}"));
+        var endpoint = monitor["endpoints"]![0]!;
+        var port = await release.Kubectl("get", "services", $"--selector={selector}", $$"""--output=jsonpath={.items[*].spec.ports[?(@.name=="{{endpoint["port"]}}")].port}""");
+        Assert.Contains("etcd_server_has_leader 1", (await release.Node.Run(["curl", $"http://{pod.Address}:{port}{endpoint["path"]}"], Stop)).Output, StringComparison.Ordinal);
+        await release.Kubectl("wait", "poddisruptionbudget/granary", "--for=jsonpath={.status.currentHealthy}=1", "--timeout=120s");
+    }
+
+    private static bool IsJob(Kubelet.Pod pod) => pod.Name.StartsWith("granary-auth", StringComparison.Ordinal);
+
+    /// <summary>Returns the ID of each started member, by name.</summary>
+    private static async Task<SortedDictionary<string, string>> StartedMembers(Release release, params string[] connection) => new(
+        (await release.Etcdctl([.. connection, "member", "list"])).Split('\n').Select(static line => line.Split(", "))
+            .Where(static fields => fields[1] == "started").ToDictionary(static fields => fields[2], static fields => fields[0]),
+        StringComparer.Ordinal);
+}

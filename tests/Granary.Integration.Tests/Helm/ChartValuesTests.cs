@@ -1,0 +1,75 @@
+namespace Granary.Integration.Tests.Helm;
+
+/// <summary>What the chart accepts and refuses without a Kubernetes cluster.</summary>
+public sealed class ChartValuesTests : IntegrationTest
+{
+    private const string Image = "image: {repository: granary}\n";
+
+    [Theory]
+    [InlineData("")]
+    [InlineData("replicas: 1")]
+    [InlineData("engine: postgres\npostgres: {existingSecret: db}\npersistence: {enabled: false}")]
+    [InlineData("tls: {client: {existingSecret: a, clientCertAuth: true}, peer: {existingSecret: b}}\nauth: {enabled: true, existingSecret: c, clientCertSecret: d}")]
+    [InlineData("backup: {url: 's3://bucket/prefix', s3: {region: eu-west-1, existingSecret: s3}}\nserviceMonitor: {enabled: true}")]
+    public async Task Valid_values_pass_the_strict_lint_and_render(string values)
+    {
+        // The lint only logs a refusal by the chart's templates, so rendering must succeed too.
+        foreach (var command in (string[][])[["lint", "--strict"], ["template", "store"]])
+        {
+            var run = await Chart.Run(command, Image + values, Stop);
+            Assert.True(run.ExitCode == 0, run.All);
+        }
+    }
+
+    [Theory]
+    [InlineData("replica: 5", "replica")]
+    [InlineData("tls: {client: {existingSecrets: a}}", "existingSecrets")]
+    [InlineData("replicas: 0", "replicas")]
+    [InlineData("engine: embedded", "engine")]
+    [InlineData("backup: {url: 's3://key:secret@bucket'}", "url")]
+    [InlineData("backup: {interval: 10}", "interval")]
+    [InlineData("extraArgs: [metrics=extensive]", "extraArgs")]
+    [InlineData("podLabels: {version: 1.10}", "podLabels")]
+    public async Task The_schema_refuses_an_invalid_value_and_names_it(string values, string name)
+    {
+        var error = await Refusal("store", Image + values);
+        Assert.Contains("values don't meet the specifications of the schema", error, StringComparison.Ordinal);
+        Assert.Contains(name, error, StringComparison.Ordinal);
+    }
+
+    [Theory]
+    [InlineData("engine: postgres", "engine=postgres needs postgres.existingSecret")]
+    [InlineData("postgres: {existingSecret: db}", "postgres.existingSecret needs engine=postgres")]
+    [InlineData("persistence: {enabled: false}", "the Raft engine needs persistence.enabled")]
+    [InlineData("networkPolicy: {enabled: false}", "needs tls.peer.existingSecret or networkPolicy.enabled")]
+    [InlineData("replicas: 4\npodDisruptionBudget: {maxUnavailable: 2}", "would let evictions take the Raft majority")]
+    [InlineData("tls: {client: {clientCertAuth: true}}", "clientCertAuth needs tls.client.existingSecret")]
+    [InlineData("auth: {enabled: true}", "auth.enabled needs auth.existingSecret")]
+    [InlineData("auth: {existingSecret: root}", "auth.existingSecret needs auth.enabled")]
+    [InlineData("auth: {enabled: true, existingSecret: root}\ntls: {client: {existingSecret: a, clientCertAuth: true}}", "needs auth.clientCertSecret")]
+    [InlineData("backup: {encryption: {existingSecret: key}}", "nothing would be backed up")]
+    [InlineData("backup: {url: 'file:///backup'}", "backup.existingClaim need each other")]
+    [InlineData("extraArgs: [--data-dir=/tmp]", "cannot set --data-dir")]
+    [InlineData("extraEnv: [{name: ETCD_CONFIG_FILE, value: /etc/granary.yml}]", "cannot set --config-file")]
+    [InlineData("extraArgs: [--force-new-cluster]", "--force-new-cluster needs replicas=1")]
+    public async Task Conflicting_values_are_refused_with_the_reason(string values, string reason) =>
+        Assert.Contains(reason, await Refusal("store", Image + values), StringComparison.Ordinal);
+
+    [Fact]
+    public async Task The_image_repository_is_required() =>
+        Assert.Contains("image.repository is required", await Refusal("store", ""), StringComparison.Ordinal);
+
+    [Theory]
+    [InlineData("1st")]
+    [InlineData("my.store")]
+    [InlineData("a-release-name-that-leaves-no-space-for-a-suffix")]
+    public async Task A_release_name_that_Kubernetes_would_reject_later_is_refused(string release) =>
+        Assert.Contains("a name must start with a letter", await Refusal(release, Image), StringComparison.Ordinal);
+
+    private static async Task<string> Refusal(string release, string values)
+    {
+        var run = await Chart.Run(["template", release], values, Stop);
+        Assert.NotEqual(0, run.ExitCode);
+        return run.Error;
+    }
+}

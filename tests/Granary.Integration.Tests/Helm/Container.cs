@@ -1,0 +1,78 @@
+using System.Text.Json.Nodes;
+using System.Text.RegularExpressions;
+using Granary.Integration.Tests.Kubernetes;
+
+namespace Granary.Integration.Tests.Helm;
+
+/// <summary>The process that a pod specifies, after its references to fields, Secrets, ConfigMaps and volumes have been resolved.</summary>
+/// <param name="User">The user ID.</param>
+/// <param name="Group">The group ID.</param>
+/// <param name="Command">The program and its arguments.</param>
+/// <param name="Variables">The environment variables.</param>
+/// <param name="Mounts">The node's directory for each mount path.</param>
+internal sealed partial record Container(string User, string Group, string[] Command, Dictionary<string, string> Variables, Dictionary<string, string> Mounts)
+{
+    private const string ImageEntrypoint = "/granary/granary";
+
+    /// <summary>Resolves a pod's only container by the kubelet's rules, and creates its volumes on the node.</summary>
+    public static async Task<Container> Resolve(JsonNode pod, string address, ControlPlane kubernetes, Node node, CancellationToken cancellationToken)
+    {
+        var (metadata, spec) = (pod["metadata"]!, pod["spec"]!);
+        var container = Items(spec["containers"]).Single();
+
+        var variables = new Dictionary<string, string>();
+        foreach (var variable in Items(container["env"]))
+        {
+            variables[$"{variable["name"]}"] = variable["valueFrom"] is { } source ? await ValueFrom(source) : Expand($"{variable["value"]}");
+        }
+
+        var mounts = new Dictionary<string, string>();
+        foreach (var mount in Items(container["volumeMounts"]))
+        {
+            mounts[$"{mount["mountPath"]}"] = await CreateVolume(Items(spec["volumes"]).Single(volume => $"{volume["name"]}" == $"{mount["name"]}"));
+        }
+
+        var command = Items(container["command"] ?? new JsonArray(ImageEntrypoint)).Concat(Items(container["args"])).Select(word => Expand($"{word}"));
+        return new Container($"{spec["securityContext"]!["runAsUser"]}", $"{spec["securityContext"]!["runAsGroup"]}", [.. command], variables, mounts);
+
+        string Expand(string text) =>
+            Reference().Replace(text, match => match.Value == "$$" ? "$" : variables.GetValueOrDefault(match.Groups[1].Value, match.Value));
+
+        async Task<string> ValueFrom(JsonNode source) => source.AsObject().Single() switch
+        {
+            ("fieldRef", { } field) when $"{field["fieldPath"]}" == "metadata.name" => $"{metadata["name"]}",
+            ("fieldRef", { } field) when $"{field["fieldPath"]}" == "status.podIP" => address,
+            ("configMapKeyRef", { } key) => $"{(await Data("configmaps", key["name"]))[$"{key["key"]}"]}",
+            ("secretKeyRef", { } key) => Decode((await Data("secrets", key["name"]))[$"{key["key"]}"]),
+            _ => throw new NotSupportedException($"Cannot resolve {source.ToJsonString()}."),
+        };
+
+        async Task<string> CreateVolume(JsonNode volume)
+        {
+            var directory = node.Volume($"{volume["persistentVolumeClaim"]?["claimName"] ?? $"{metadata["uid"]}-{volume["name"]}"}");
+            if (volume["secret"] is { } secret)
+            {
+                var data = await Data("secrets", secret["secretName"]);
+                var files = secret["items"] is { } items
+                    ? Items(items).Select(static item => (Key: $"{item["key"]}", Path: $"{item["path"]}"))
+                    : data.Select(static entry => (entry.Key, Path: entry.Key));
+                foreach (var (key, path) in files)
+                {
+                    await File.WriteAllTextAsync(Path.Combine(directory, path), Decode(data[key]), cancellationToken);
+                }
+            }
+
+            return directory;
+        }
+
+        async Task<JsonObject> Data(string kind, JsonNode? name) =>
+            (await kubernetes.Get($"/api/v1/namespaces/{metadata["namespace"]}/{kind}/{name}", cancellationToken))["data"]!.AsObject();
+    }
+
+    private static IEnumerable<JsonNode> Items(JsonNode? array) => array?.AsArray().OfType<JsonNode>() ?? [];
+
+    private static string Decode(JsonNode? base64) => System.Text.Encoding.UTF8.GetString(Convert.FromBase64String((string)base64!));
+
+    [GeneratedRegex(@"\$\$|\$\(([^)]*)\)")]
+    private static partial Regex Reference();
+}

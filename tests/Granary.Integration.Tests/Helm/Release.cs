@@ -1,0 +1,109 @@
+using System.Text.Json;
+using Granary.Integration.Tests.Kubernetes;
+
+namespace Granary.Integration.Tests.Helm;
+
+/// <summary>A release of the chart, named <c>granary</c>, in a namespace of its own that enforces the Pod Security level <c>restricted</c>.</summary>
+internal sealed class Release : IAsyncDisposable
+{
+    private readonly ControlPlane _kubernetes;
+    private readonly string _namespace;
+
+    private Release(ControlPlane kubernetes, string @namespace, Node node)
+    {
+        _kubernetes = kubernetes;
+        _namespace = @namespace;
+        Node = node;
+        Kubelet = new Kubelet(kubernetes, node, @namespace);
+    }
+
+    public Node Node { get; }
+
+    public Kubelet Kubelet { get; }
+
+    private static CancellationToken Stop => TestContext.Current.CancellationToken;
+
+    /// <summary>Creates the namespace and its node. Nothing is installed yet.</summary>
+    public static async Task<Release> Prepare(ControlPlane kubernetes, string @namespace)
+    {
+        await kubernetes.Create(
+            $$$$"""{"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": "{{{{@namespace}}}}", "labels": {"pod-security.kubernetes.io/enforce": "restricted"}}}""",
+            Stop);
+        return new Release(kubernetes, @namespace, await Node.Start(Stop));
+    }
+
+    public Task CreateSecret(string name, params (string Key, string Value)[] data) => _kubernetes.Create(
+        JsonSerializer.Serialize(new
+        {
+            apiVersion = "v1",
+            kind = "Secret",
+            metadata = new { name, @namespace = _namespace },
+            stringData = data.ToDictionary(),
+        }),
+        Stop);
+
+    /// <summary>Creates a Secret with the keys that cert-manager writes.</summary>
+    public Task CreateTlsSecret(string name, Authority authority, (string CertificateFile, string KeyFile) issued) => CreateSecret(
+        name, ("tls.crt", File.ReadAllText(issued.CertificateFile)), ("tls.key", File.ReadAllText(issued.KeyFile)), ("ca.crt", File.ReadAllText(authority.CertificateFile)));
+
+    /// <summary>Installs or upgrades the release, and runs its pods until Helm exits.</summary>
+    /// <param name="values">The content of a values file.</param>
+    /// <param name="overrides">Values in the syntax of <c>--set</c>.</param>
+    public async Task<Tool> TryApply(string values, params string[] overrides)
+    {
+        using var stop = CancellationTokenSource.CreateLinkedTokenSource(Stop);
+        var helm = Chart.Run(
+            [
+                "upgrade", "--install", "granary", $"--kubeconfig={_kubernetes.ConfigurationFile}", $"--namespace={_namespace}",
+                "--set=image.repository=granary", .. overrides.Select(static value => $"--set={value}"),
+            ],
+            values,
+            stop.Token);
+        try
+        {
+            await Kubelet.RunUntil("Helm exits", () => Task.FromResult(helm.IsCompleted), Stop);
+            return await helm;
+        }
+        finally
+        {
+            await stop.CancelAsync();
+        }
+    }
+
+    /// <summary>Like <see cref="TryApply"/>, but requires success and waits until all pods are updated and ready. Returns Helm's output.</summary>
+    public async Task<string> Apply(string values, params string[] overrides)
+    {
+        var helm = await TryApply(values, overrides);
+        Assert.True(helm.ExitCode == 0, helm.All);
+        await Kubelet.RunUntil(
+            "all pods are updated and ready",
+            async () =>
+            {
+                var set = await _kubernetes.Get($"/apis/apps/v1/namespaces/{_namespace}/statefulsets/granary", Stop);
+                var (status, replicas) = (set["status"]!, (int?)set["spec"]!["replicas"]);
+                return (int?)status["observedGeneration"] == (int?)set["metadata"]!["generation"]
+                    && ((string[])["replicas", "updatedReplicas", "readyReplicas"]).All(count => (int?)status[count] == replicas);
+            },
+            Stop);
+        return helm.Output;
+    }
+
+    /// <summary>Runs etcdctl on the node.</summary>
+    public Task<Tool> TryEtcdctl(params string[] arguments) => Node.Run([EtcdBinaries.Etcdctl, "--dial-timeout=20s", "--command-timeout=60s", .. arguments], Stop);
+
+    /// <summary>Like <see cref="TryEtcdctl"/>, but requires success and returns the output.</summary>
+    public async Task<string> Etcdctl(params string[] arguments)
+    {
+        var run = await TryEtcdctl(arguments);
+        Assert.True(run.ExitCode == 0, run.All);
+        return run.Output.Trim();
+    }
+
+    public Task<string> Kubectl(params string[] arguments) => _kubernetes.Kubectl(Stop, [$"--namespace={_namespace}", .. arguments]);
+
+    public async ValueTask DisposeAsync()
+    {
+        await Kubelet.DisposeAsync();
+        await Node.DisposeAsync();
+    }
+}
