@@ -9,8 +9,8 @@ internal sealed class LongRunningCalls(TimeProvider time) : IDisposable
     // Limits the wait for clients that do not read their responses.
     private static readonly TimeSpan WaitTimeout = TimeSpan.FromSeconds(2);
 
-    // When a connection closes, .NET clients discard an unread response, and Kestrel loses one that it is about to write.
-    private static readonly TimeSpan ReadTime = TimeSpan.FromMilliseconds(100);
+    // Kestrel reports the end of a call before it has written the status, and loses the status if it closes the connection in between.
+    private static readonly TimeSpan WriteTime = TimeSpan.FromMilliseconds(100);
 
     private readonly CancellationTokenSource _stopping = new();
     private readonly TaskCompletionSource _none = new(TaskCreationOptions.RunContinuationsAsynchronously);
@@ -18,6 +18,9 @@ internal sealed class LongRunningCalls(TimeProvider time) : IDisposable
 
     /// <summary>Whether calls are being ended because the server stops.</summary>
     public bool AreEnding => _stopping.IsCancellationRequested;
+
+    /// <summary>Whether the shutdown has found any calls to end.</summary>
+    public bool HasEndedAny { get; private set; }
 
     /// <summary>
     /// Registers a long-running call. The result is canceled when the client disconnects, the deadline passes or the server stops.
@@ -32,15 +35,23 @@ internal sealed class LongRunningCalls(TimeProvider time) : IDisposable
     }
 
     /// <summary>
-    /// Ends all current and future calls. Returns after their clients have been notified and have had a moment to read the status.
+    /// Ends all current and future calls. Returns after their clients have been notified.
     /// </summary>
     public async Task EndAll()
     {
+        // Calls may end before the cancellation returns, and others may begin.
+        var before = Volatile.Read(ref _count);
         await _stopping.CancelAsync();
-        if (Volatile.Read(ref _count) > 0)
+        var remaining = Volatile.Read(ref _count);
+        HasEndedAny = before > 0 || remaining > 0;
+        if (remaining > 0)
         {
             await _none.Task.WaitAsync(WaitTimeout, time).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-            await Task.Delay(ReadTime, time);
+        }
+
+        if (HasEndedAny)
+        {
+            await Task.Delay(WriteTime, time);
         }
     }
 

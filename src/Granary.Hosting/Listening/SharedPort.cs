@@ -1,6 +1,7 @@
 using System.Buffers;
 using System.IO.Pipelines;
 using System.Security.Cryptography.X509Certificates;
+using Granary.Api.Calls;
 using Microsoft.AspNetCore.Connections;
 using Microsoft.AspNetCore.Connections.Features;
 using Microsoft.AspNetCore.Http.Features;
@@ -24,6 +25,7 @@ internal static class SharedPort
     public static void ServeBoth(this ListenOptions listen, ListenerFeature feature, TimeSpan timeout)
     {
         listen.Protocols = HttpProtocols.Http1AndHttp2;
+        var calls = listen.ApplicationServices.GetRequiredService<LongRunningCalls>();
         listen.Use(next => async connection =>
         {
             connection.Features.Set(feature);
@@ -53,6 +55,10 @@ internal static class SharedPort
             }
 
             await next(connection);
+            if (isHttp2)
+            {
+                await LingeringClose.Wait(connection, calls);
+            }
         });
     }
 
