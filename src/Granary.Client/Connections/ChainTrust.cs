@@ -51,7 +51,7 @@ internal static class ChainTrust
 
         X509Certificate2[] untrusted = [.. built.ChainPolicy.ExtraStore.Where(sent => authorities is null || !IsAmong(authorities, sent)), .. intermediates ?? []];
         var namesakes = authorities?.GroupBy(static authority => authority.Subject).Where(static group => group.Count() > 1).SelectMany(static group => group) ?? [];
-        foreach (var (index, trusted) in namesakes.Select(static authority => new X509Certificate2Collection(authority)).Prepend(authorities).Index())
+        foreach (var (index, trusted) in namesakes.Select(static authority => new X509Certificate2Collection(authority)).Prepend(authorities).Select(static (trusted, index) => (index, trusted)))
         {
             // Disposing of a chain leaves the certificates of its elements intact.
             using var chain = new X509Chain { ChainPolicy = Policy(trusted) };

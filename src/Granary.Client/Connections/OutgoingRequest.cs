@@ -10,24 +10,21 @@ namespace Granary.Client.Connections;
 /// </remarks>
 internal sealed class OutgoingRequest(IMessage message)
 {
+    private const int Waiting = 0;
+    private const int Sent = 1;
+    private const int Abandoned = 2;
+
     public static readonly Marshaller<OutgoingRequest> Marshaller =
         Marshallers.Create<OutgoingRequest>(static (request, context) => request.Serialize(context), static _ => throw new NotSupportedException());
 
-    private State _state;
-
-    private enum State
-    {
-        Waiting,
-        Sent,
-        Abandoned,
-    }
+    private int _state = Waiting;
 
     /// <summary>Returns true if the request has not been sent, and then guarantees that it never is.</summary>
-    public bool TryAbandon() => Interlocked.CompareExchange(ref _state, State.Abandoned, State.Waiting) != State.Sent;
+    public bool TryAbandon() => Interlocked.CompareExchange(ref _state, Abandoned, Waiting) != Sent;
 
     private void Serialize(SerializationContext context)
     {
-        if (Interlocked.CompareExchange(ref _state, State.Sent, State.Waiting) == State.Abandoned)
+        if (Interlocked.CompareExchange(ref _state, Sent, Waiting) == Abandoned)
         {
             throw new OperationCanceledException("The request was abandoned before it was sent.");
         }

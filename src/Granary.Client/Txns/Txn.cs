@@ -24,7 +24,7 @@ public sealed class Txn
     internal Txn(ICalls calls) => _calls = calls;
 
     /// <summary>
-    /// Adds conditions, all of which must hold. A transaction without conditions applies the operations of <see cref="Then"/>.
+    /// Adds conditions, all of which must hold. A transaction without conditions applies the operations of <see cref="Then(ReadOnlySpan{Operation})"/>.
     /// </summary>
     public Txn If(params ReadOnlySpan<Condition> conditions)
     {
@@ -57,6 +57,17 @@ public sealed class Txn
 
         return this;
     }
+
+    // C# 12, the default language of .NET 8, expands params only for arrays.
+
+    /// <inheritdoc cref="If(ReadOnlySpan{Condition})"/>
+    public Txn If(params Condition[] conditions) => If(new ReadOnlySpan<Condition>(conditions));
+
+    /// <inheritdoc cref="Then(ReadOnlySpan{Operation})"/>
+    public Txn Then(params Operation[] operations) => Then(new ReadOnlySpan<Operation>(operations));
+
+    /// <inheritdoc cref="Else(ReadOnlySpan{Operation})"/>
+    public Txn Else(params Operation[] operations) => Else(new ReadOnlySpan<Operation>(operations));
 
     /// <summary>Executes the transaction.</summary>
     /// <exception cref="GranaryException">

@@ -1,0 +1,90 @@
+using System.Diagnostics;
+using Google.Protobuf;
+using Granary.Protos;
+using Grpc.Core;
+
+namespace Granary.Client.Connections;
+
+/// <summary>The base of the transports that have no endpoints or tokens to manage. It adds the timeout, retries and telemetry to their attempts.</summary>
+internal abstract class DirectCalls : ICalls
+{
+    protected const string WatchMethod = "/etcdserverpb.Watch/Watch";
+    protected const string SnapshotMethod = "/etcdserverpb.Maintenance/Snapshot";
+
+    private static readonly TimeSpan FirstRetryDelay = TimeSpan.FromMilliseconds(10);
+    private static readonly TimeSpan MaxRetryDelay = TimeSpan.FromMilliseconds(500);
+
+    // About 24 days. Timers accept twice that, which leaves a margin for transports that add to the timeout.
+    private static readonly TimeSpan LongestTimeout = TimeSpan.FromMilliseconds(int.MaxValue);
+
+    /// <exception cref="ArgumentException">The timeout is out of range.</exception>
+    protected DirectCalls(TimeSpan callTimeout, TimeProvider time)
+    {
+        if (callTimeout <= TimeSpan.Zero || callTimeout > LongestTimeout)
+        {
+            throw new ArgumentException($"{nameof(CallTimeout)} is {callTimeout}: it must be greater than zero and at most {LongestTimeout}.");
+        }
+
+        (CallTimeout, Time) = (callTimeout, time);
+    }
+
+    protected TimeSpan CallTimeout { get; }
+
+    protected TimeProvider Time { get; }
+
+    /// <summary>Whether a later attempt can reach a server.</summary>
+    protected virtual bool CanRetry => true;
+
+    public async Task<TResponse> Ask<TRequest, TResponse>(
+        UnaryMethod<TRequest, TResponse> method, TRequest request, CancellationToken cancellationToken, TimeSpan? atMost = null)
+        where TRequest : IMessage
+        where TResponse : class, IMessage<TResponse>
+    {
+        using var activity = Telemetry.Source.StartActivity(method.Name, ActivityKind.Client);
+        var start = Time.GetTimestamp();
+        var timeout = atMost < CallTimeout ? atMost.Value : CallTimeout;
+        var delay = FirstRetryDelay;
+        var mayBeApplied = false;
+        for (var attempt = 1; ; attempt++)
+        {
+            try
+            {
+                var remaining = TimeSpan.FromTicks(Math.Max(0, (timeout - Time.GetElapsedTime(start)).Ticks));
+                var response = await Attempt(method, request, remaining, cancellationToken).ConfigureAwait(false);
+                Telemetry.Called(method.Name, Time.GetElapsedTime(start), attempt, StatusCode.OK);
+                return response;
+            }
+            catch (RpcException exception)
+            {
+                cancellationToken.ThrowIfCancellationRequested();
+                mayBeApplied |= Failures.LeavesOpen(exception);
+                if (exception.StatusCode == StatusCode.Unavailable && method.Kind != CallKind.Write && CanRetry && Time.GetElapsedTime(start) + delay < timeout)
+                {
+                    await Task.Delay(delay, Time, cancellationToken).ConfigureAwait(false);
+                    delay = delay * 2 < MaxRetryDelay ? delay * 2 : MaxRetryDelay;
+                    continue;
+                }
+
+                activity?.SetStatus(ActivityStatusCode.Error, exception.Status.Detail);
+                Telemetry.Called(method.Name, Time.GetElapsedTime(start), attempt, exception.StatusCode);
+                throw Failures.Exception(exception, mayHaveHappened: method.Kind != CallKind.Read && mayBeApplied);
+            }
+        }
+    }
+
+    public abstract IAsyncEnumerable<WatchPart> Watch(WatchCreateRequest request, CancellationToken cancellationToken);
+
+    public abstract IAsyncEnumerable<SnapshotResponse> Snapshot(SnapshotRequest request, CancellationToken cancellationToken);
+
+    public void Dispose()
+    {
+        // The host owns the silo or the Orleans client, and calls end with it.
+    }
+
+    /// <summary>Makes one attempt of a unary call.</summary>
+    /// <exception cref="RpcException">The attempt has failed, has timed out or was canceled.</exception>
+    protected abstract Task<TResponse> Attempt<TRequest, TResponse>(
+        UnaryMethod<TRequest, TResponse> method, TRequest request, TimeSpan timeout, CancellationToken cancellationToken)
+        where TRequest : IMessage
+        where TResponse : class, IMessage<TResponse>;
+}

@@ -1,0 +1,46 @@
+#if NET9_0_OR_GREATER
+using System.Xml.Linq;
+using Granary.Client;
+using Microsoft.AspNetCore.DataProtection.Repositories;
+
+namespace Granary.DataProtection;
+
+// ASP.NET Core 8 has no interface for deleting elements.
+internal sealed partial class GranaryXmlRepository : IDeletableXmlRepository
+{
+    public bool DeleteElements(Action<IReadOnlyCollection<IDeletableElement>> chooseElements)
+    {
+        ArgumentNullException.ThrowIfNull(chooseElements);
+        var elements = Read().ConvertAll(static pair => new StoredElement(pair));
+        chooseElements(elements);
+        foreach (var element in elements.Where(static one => one.DeletionOrder is not null).OrderBy(static one => one.DeletionOrder))
+        {
+            try
+            {
+                // An element that was rewritten since it was read stays, and the interface then forbids deleting later ones. One that is already gone counts as deleted.
+                var key = element.Pair.Key;
+                var result = Wait(() => client.Txn().If(When.ModRevision(key) == element.Pair.ModRevision).Then(Op.Delete(key)).Else(Op.Range(key)).CommitAsync());
+                if (!result.HasSucceeded && result.Results[0].Range!.KeyValues.Count > 0)
+                {
+                    return false;
+                }
+            }
+            catch (GranaryException)
+            {
+                return false;
+            }
+        }
+
+        return true;
+    }
+
+    private sealed class StoredElement(KeyValue pair) : IDeletableElement
+    {
+        public KeyValue Pair => pair;
+
+        public XElement Element { get; } = XElement.Parse(pair.Value.ToString());
+
+        public int? DeletionOrder { get; set; }
+    }
+}
+#endif
