@@ -1,3 +1,4 @@
+using System.Net;
 using System.Net.Sockets;
 using Granary.Api;
 using Granary.Api.Audit;
@@ -11,12 +12,14 @@ using Granary.Hosting.Jwt;
 using Granary.Hosting.Listening;
 using Granary.Hosting.Logging;
 using Granary.Hosting.Membership;
+using Granary.Hosting.OrleansClients;
 using Granary.Hosting.Tls;
 using Granary.Replication.Engines;
 using Granary.Replication.Raft;
 using Granary.Replication.Roles;
 using Microsoft.AspNetCore.Connections;
 using Orleans.Configuration;
+using Orleans.Runtime;
 using Orleans.Runtime.MembershipService;
 
 namespace Granary.Hosting;
@@ -199,10 +202,11 @@ internal sealed partial class GranaryServer : IAsyncDisposable
         try
         {
             var peer = options.IsCluster ? await PeerEndpoint.Reserve(options, loggers.CreateLogger("Granary"), cancellationToken) : null;
+            var gateway = GatewayPort.Reserve(options, peer);
 
             // The two take about as long and use different parts of the machine.
             var opening = Task.Run(() => OpenStorage(options, diagnostics, cancellationToken), cancellationToken);
-            builder = WebComposition.Prepare(options, peer, restart, diagnostics.Meters, isProgram);
+            builder = WebComposition.Prepare(options, peer, gateway, restart, diagnostics.Meters, isProgram);
             storage = await opening;
         }
         catch
@@ -228,6 +232,7 @@ internal sealed partial class GranaryServer : IAsyncDisposable
                 builder.Services.AddSingleton(Secured(options.Tls.HasCertificate ? options.Tls : SelfSigned(options), loggers));
             }
 
+            PeerTls.SecureGateway(builder.Services, options, loggers);
             if (storage.Cluster is { } engine)
             {
                 var tls = storage.PeerTls;
@@ -300,6 +305,12 @@ internal sealed partial class GranaryServer : IAsyncDisposable
         var logger = loggers.CreateLogger("Granary");
         Log.Started(logger, ProductVersion.Granary, options.Engine, storage.Place, storage.Replica.State.Revision, storage.Replica.State.Term);
         LogUrls(logger, options, app.Services.GetRequiredService<BoundUrls>());
+        if (app.Services.GetService<GatewayPort>() is { } orleans)
+        {
+            var cluster = app.Services.GetRequiredService<ILocalSiloDetails>().ClusterId;
+            Log.ListeningForOrleansClients(logger, orleans.Advertised, cluster);
+        }
+
         if (logger.IsEnabled(LogLevel.Debug))
         {
             var budget = GC.GetConfigurationVariables().GetValueOrDefault("GCGen0MaxBudget");
@@ -384,6 +395,9 @@ internal sealed partial class GranaryServer : IAsyncDisposable
 
         [LoggerMessage(2, LogLevel.Information, "serving {Service} on {Url}")]
         public static partial void Listening(ILogger logger, string service, string url);
+
+        [LoggerMessage(9, LogLevel.Information, "serving Orleans clients on {Endpoint}, with cluster ID {ClusterId}")]
+        public static partial void ListeningForOrleansClients(ILogger logger, IPEndPoint endpoint, string clusterId);
 
         [LoggerMessage(8, LogLevel.Debug, "the garbage collector's generation 0 budget is {Bytes} bytes")]
         public static partial void AllocationBudget(ILogger logger, object? bytes);

@@ -1,7 +1,7 @@
 namespace Granary.Hosting;
 
 /// <summary>
-/// Leaves signal handling to the program. The command has its own (<see cref="Termination"/>), and an embedding application exits as it would without the
+/// Leaves signal handling to the program. The command has its own (<c>Termination</c>), and an embedding application exits as it would without the
 /// server.
 /// </summary>
 internal sealed class NoLifetime : IHostLifetime

@@ -4,7 +4,9 @@ using Granary.Client;
 using Granary.Grains.Hosting;
 using Granary.Grains.KeyRanges;
 using Granary.Hosting.Configuration;
+using Granary.Hosting.InCluster;
 using Granary.Hosting.Membership;
+using Granary.Hosting.OrleansClients;
 using Granary.WebConsole.GrainDashboard;
 using Microsoft.AspNetCore.Connections;
 using Orleans.Configuration;
@@ -16,7 +18,7 @@ namespace Granary.Hosting;
 /// <summary>Composes the silo that is in the same process.</summary>
 internal static class SiloComposition
 {
-    public static void UseGranary(this ISiloBuilder silo, ServerOptions options, PeerEndpoint? peer)
+    public static void UseGranary(this ISiloBuilder silo, ServerOptions options, PeerEndpoint? peer, GatewayPort? gateway)
     {
         silo.AddGranaryGrains(new KeyRangeOptions
         {
@@ -34,7 +36,13 @@ internal static class SiloComposition
         }
         else
         {
-            StayAlone(silo);
+            StayAlone(silo, gateway?.Advertised.Address ?? IPAddress.Loopback);
+        }
+
+        silo.Services.AddSingleton<InClusterAdapter>();
+        if (gateway is not null)
+        {
+            silo.Services.AddSingleton(gateway).Configure<EndpointOptions>(gateway.AddTo);
         }
 
         if (options.EnableGrainDashboard)
@@ -60,18 +68,18 @@ internal static class SiloComposition
         silo.Configure<GrainCollectionOptions>(collection => collection.CollectionAge = TimeSpan.FromDays(1));
     }
 
-    // A single silo accepts no connections: its address is only an identifier.
-    private static void StayAlone(ISiloBuilder silo)
+    // A single silo accepts no connections from silos: its address identifies it to Orleans clients.
+    private static void StayAlone(ISiloBuilder silo, IPAddress address)
     {
         silo.Services.AddSingleton<IMembershipTable, InProcessMembershipTable>();
         silo.Configure<ClusterOptions>(static cluster => (cluster.ClusterId, cluster.ServiceId) = ("granary", "granary"));
-        silo.Configure<EndpointOptions>(static endpoint =>
+        silo.Configure<EndpointOptions>(endpoint =>
         {
-            endpoint.AdvertisedIPAddress = IPAddress.Loopback;
+            endpoint.AdvertisedIPAddress = address;
             endpoint.SiloPort = 1;
             endpoint.GatewayPort = 0;
         });
-        ReplaceListeners<NoSiloPort>(silo.Services);
+        ReplaceSiloListener<NoSiloPort>(silo.Services);
     }
 
     // The leader and the location of its grains are known without Orleans, so nothing depends on how soon a silo is declared dead. Late is better than early,
@@ -105,7 +113,7 @@ internal static class SiloComposition
         });
         if (options.Engine == Engine.Raft)
         {
-            ReplaceListeners<SharedSiloPort>(silo.Services);
+            ReplaceSiloListener<SharedSiloPort>(silo.Services);
             silo.Configure<ClusterMembershipOptions>(static membership =>
             {
                 // A member whose silo is declared dead restarts, which takes its vote away for a moment.
@@ -117,20 +125,16 @@ internal static class SiloComposition
         }
     }
 
-    // The service keys of Orleans' listeners are internal to it.
-    private static void ReplaceListeners<[DynamicallyAccessedMembers(DynamicallyAccessedMemberTypes.PublicConstructors)] T>(IServiceCollection services)
+    // The service keys of Orleans' listeners are internal to it. It registers the listener for silos first, and then the gateway's.
+    private static void ReplaceSiloListener<[DynamicallyAccessedMembers(DynamicallyAccessedMemberTypes.PublicConstructors)] T>(IServiceCollection services)
         where T : class, IConnectionListenerFactory
     {
-        var listeners = services.Where(static service => service.IsKeyedService && service.ServiceType == typeof(IConnectionListenerFactory)).ToList();
-        if (listeners.Count == 0)
+        if (services.Where(static service => service.IsKeyedService && service.ServiceType == typeof(IConnectionListenerFactory)).ToList() is not [var listener, _])
         {
-            throw new InvalidOperationException("Cannot find Orleans' connection listeners to replace them; the silo would open a port.");
+            throw new InvalidOperationException("Cannot find Orleans' connection listener to replace it; the silo would open a port.");
         }
 
-        foreach (var listener in listeners)
-        {
-            services.Remove(listener);
-            services.AddKeyedSingleton<IConnectionListenerFactory, T>(listener.ServiceKey);
-        }
+        services.Remove(listener);
+        services.AddKeyedSingleton<IConnectionListenerFactory, T>(listener.ServiceKey);
     }
 }

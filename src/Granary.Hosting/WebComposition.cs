@@ -12,6 +12,7 @@ using Granary.Hosting.Listening;
 using Granary.Hosting.Logging;
 using Granary.Hosting.Membership;
 using Granary.Hosting.Metrics;
+using Granary.Hosting.OrleansClients;
 using Granary.Hosting.Tls;
 using Granary.Hosting.Tracing;
 using Granary.Storage.Replicas;
@@ -27,7 +28,7 @@ namespace Granary.Hosting;
 internal static class WebComposition
 {
     /// <summary>All that needs no storage yet.</summary>
-    public static WebApplicationBuilder Prepare(ServerOptions options, PeerEndpoint? peer, ServerRestart restart, IMeterFactory meters, bool isProgram)
+    public static WebApplicationBuilder Prepare(ServerOptions options, PeerEndpoint? peer, GatewayPort? gateway, ServerRestart restart, IMeterFactory meters, bool isProgram)
     {
         var builder = WebApplication.CreateEmptyBuilder(new WebApplicationOptions { ApplicationName = "granary" });
 
@@ -49,7 +50,7 @@ internal static class WebComposition
         // Before the silo, so that measurements from its grains' activation are recorded.
         builder.Services.AddGranaryMetrics(meters);
         BackupService.AddTo(builder.Services, options);
-        builder.UseOrleans(silo => silo.UseGranary(options, peer));
+        builder.UseOrleans(silo => silo.UseGranary(options, peer, gateway));
         if (options.IsCluster)
         {
             // Starts after the silo, and before the client ports open.
@@ -72,7 +73,8 @@ internal static class WebComposition
         builder.Services.AddSingleton<IClusterGrowth>(new ClusterGrowth(options, restart, isProgram));
         builder.Services.AddSingleton(restart);
         builder.Services.AddSingleton(options);
-        builder.Services.AddSingleton<BoundUrls>();
+        var bound = new BoundUrls();
+        builder.Services.AddSingleton(bound);
         builder.Services.AddSingleton<TrafficCounter>();
         builder.Services.AddSingleton(new ConnectionBound(options.MaxConnections, ConnectionBound.MaxSilentConnections));
         if (isProgram)
@@ -90,7 +92,7 @@ internal static class WebComposition
         builder.Services.AddSingleton<HealthEndpoints>();
         builder.Services.AddSingleton<GatewayEndpoint>();
         builder.Services.AddSingleton<PlainKeysEndpoint>();
-        builder.Services.AddGranaryApi(options.Api);
+        builder.Services.AddGranaryApi(options.Api with { WithBoundPort = bound.WithBoundPort });
         GrpcEndpoint.Register(builder.Services, options);
         builder.Services.AddGranaryTracing(options.Tracing);
         return builder;

@@ -18,7 +18,7 @@ public interface IRecordLog : IDisposable
     /// Confirms leadership: returns once it is certain that only this process appended until after the call started. A subsequent read of its
     /// own state is then at least as recent as any response sent before the call.
     /// </summary>
-    /// <exception cref="Mvcc.Errors.EtcdException">Another process is the leader, or leadership could not be confirmed in time.</exception>
+    /// <remarks>It throws <c>EtcdException</c> if another process is the leader, or if leadership could not be confirmed in time.</remarks>
     ValueTask ConfirmLeadership(CancellationToken cancellationToken) => default;
 
     /// <summary>Whether there is currently space for a record of this size.</summary>

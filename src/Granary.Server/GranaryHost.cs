@@ -1,6 +1,10 @@
+using System.Net;
 using Granary.Hosting;
 using Granary.Hosting.Configuration;
+using Granary.Hosting.Listening;
+using Granary.Hosting.OrleansClients;
 using Granary.Server.Commands;
+using Orleans.Runtime;
 
 namespace Granary.Server;
 
@@ -22,6 +26,21 @@ public sealed class GranaryHost : IAsyncDisposable
 
     /// <summary>The services of the server and its silo, such as <c>IGrainFactory</c>.</summary>
     public IServiceProvider Services => _server.Services;
+
+    /// <summary>The URLs at which the server accepts gRPC clients. Where <c>listen-client-urls</c> has port 0, they have the port that the system chose.</summary>
+    public IReadOnlyList<string> ClientUrls => Bound(ListenerPurpose.Grpc);
+
+    /// <summary>The URLs at which the server accepts HTTP requests: the client URLs, unless <c>listen-client-http-urls</c> is set.</summary>
+    public IReadOnlyList<string> HttpUrls => Bound(ListenerPurpose.Http);
+
+    /// <summary>The URLs that serve health checks and metrics: those of <see cref="HttpUrls"/> and of <c>listen-metrics-urls</c>.</summary>
+    public IReadOnlyList<string> MetricsUrls => Bound(ListenerPurpose.Monitoring);
+
+    /// <summary>The endpoint to which Orleans clients connect, or null if <c>listen-orleans-url</c> is not set.</summary>
+    public IPEndPoint? OrleansGateway => Services.GetService<GatewayPort>()?.Advertised;
+
+    /// <summary>The ID that Orleans clients must have in <c>ClusterOptions.ClusterId</c>.</summary>
+    public string OrleansClusterId => Services.GetRequiredService<ILocalSiloDetails>().ClusterId;
 
     /// <summary>
     /// Completes with the reason when the server can no longer write, when the other members have declared its silo dead, when it must
@@ -92,4 +111,7 @@ public sealed class GranaryHost : IAsyncDisposable
 
     /// <summary>Stops accepting requests, waits up to ten seconds for those in flight, and closes the storage.</summary>
     public ValueTask DisposeAsync() => _server.DisposeAsync();
+
+    private string[] Bound(ListenerPurpose purpose) =>
+        [.. Services.GetRequiredService<BoundUrls>().All.Where(bound => bound.Purpose.HasFlag(purpose)).Select(static bound => bound.Url.Text)];
 }

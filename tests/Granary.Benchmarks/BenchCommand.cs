@@ -35,6 +35,7 @@ internal static class BenchCommand
         CompareCommand.CreateClient(),
         CompareCommand.CreateInCluster(),
         CompareCommand.CreateOrleans(),
+        TestServerCommand.Create(),
         MicroCommand.Create(),
         TrainCommand.Create(),
     };

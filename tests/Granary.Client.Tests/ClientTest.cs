@@ -14,7 +14,12 @@ public abstract class ClientTest(BothServers servers)
 
     protected GranaryClient To(Product product) => new(Of(product).Address);
 
-    protected GranaryClient To(Way way) => way == Way.InCluster ? InClusterServer.Shared!.Client : To(way == Way.Etcd ? Product.Etcd : Product.Granary);
+    protected GranaryClient To(Way way) => way switch
+    {
+        Way.InCluster => InClusterServer.Shared!.Client,
+        Way.OrleansClient => InClusterServer.Shared!.OrleansClient,
+        _ => To(way == Way.Etcd ? Product.Etcd : Product.Granary),
+    };
 
     internal static GranaryClient To(Server server, string user, string password)
     {

@@ -7,6 +7,7 @@ public sealed class CoordinationTests(BothServers servers) : ClientTest(servers)
     [InlineData(Way.Etcd)]
     [InlineData(Way.Granary)]
     [InlineData(Way.InCluster)]
+    [InlineData(Way.OrleansClient)]
     public async Task A_lock_has_one_holder_at_a_time_and_a_fencing_revision_that_grows(Way way)
     {
         await using var client = To(way);
@@ -29,6 +30,7 @@ public sealed class CoordinationTests(BothServers servers) : ClientTest(servers)
     [InlineData(Way.Etcd)]
     [InlineData(Way.Granary)]
     [InlineData(Way.InCluster)]
+    [InlineData(Way.OrleansClient)]
     public async Task Who_tries_a_lock_that_is_held_waits_not_and_who_gives_up_leaves_the_queue(Way way)
     {
         await using var client = To(way);
@@ -74,6 +76,7 @@ public sealed class CoordinationTests(BothServers servers) : ClientTest(servers)
     [InlineData(Way.Etcd)]
     [InlineData(Way.Granary)]
     [InlineData(Way.InCluster)]
+    [InlineData(Way.OrleansClient)]
     public async Task A_lock_that_is_lost_says_so_and_who_waits_without_a_lease_ends(Way way)
     {
         await using var client = To(way);
@@ -95,6 +98,7 @@ public sealed class CoordinationTests(BothServers servers) : ClientTest(servers)
     [InlineData(Way.Etcd)]
     [InlineData(Way.Granary)]
     [InlineData(Way.InCluster)]
+    [InlineData(Way.OrleansClient)]
     public async Task An_election_has_one_leader_and_all_see_who_it_is(Way way)
     {
         await using var client = To(way);

@@ -9,6 +9,7 @@ public sealed class FollowingTests(BothServers servers) : ClientTest(servers)
     [InlineData(Way.Etcd)]
     [InlineData(Way.Granary)]
     [InlineData(Way.InCluster)]
+    [InlineData(Way.OrleansClient)]
     public async Task Each_state_is_that_of_its_revision(Way way)
     {
         const int Changes = 200;

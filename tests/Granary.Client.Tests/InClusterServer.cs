@@ -11,11 +11,15 @@ namespace Granary.Client.Tests;
 public sealed class InClusterServer : IAsyncLifetime
 {
     private GranaryHost? _host;
+    private OrleansClientHost? _orleans;
 
     public static InClusterServer? Shared { get; private set; }
 
     /// <summary>The in-process client. Disposing it has no effect.</summary>
     public GranaryClient Client => (GranaryClient)_host!.Services.GetRequiredService<IGranaryClient>();
+
+    /// <summary>The client over grain calls. Disposing it has no effect.</summary>
+    public GranaryClient OrleansClient => (GranaryClient)_orleans!.Store;
 
     public async ValueTask InitializeAsync()
     {
@@ -26,11 +30,17 @@ public sealed class InClusterServer : IAsyncLifetime
                 ["engine"] = "memory",
                 ["listen-client-urls"] = address,
                 ["advertise-client-urls"] = address,
+                ["listen-orleans-url"] = $"http://127.0.0.1:{LoopbackPorts.Take()}",
                 ["log-level"] = "error",
             },
             static silo => silo.AddGranaryClient());
+        _orleans = await OrleansClientHost.Connect([_host.OrleansGateway!], _host.OrleansClusterId);
         Shared = this;
     }
 
-    public ValueTask DisposeAsync() => _host?.DisposeAsync() ?? default;
+    public async ValueTask DisposeAsync()
+    {
+        await (_orleans?.DisposeAsync() ?? default);
+        await (_host?.DisposeAsync() ?? default);
+    }
 }

@@ -9,6 +9,7 @@ public sealed class KeyValueTests(BothServers servers) : ClientTest(servers)
     [InlineData(Way.Etcd)]
     [InlineData(Way.Granary)]
     [InlineData(Way.InCluster)]
+    [InlineData(Way.OrleansClient)]
     public async Task What_is_put_is_got_until_it_is_deleted(Way way)
     {
         await using var client = To(way);
@@ -35,6 +36,7 @@ public sealed class KeyValueTests(BothServers servers) : ClientTest(servers)
     [InlineData(Way.Etcd)]
     [InlineData(Way.Granary)]
     [InlineData(Way.InCluster)]
+    [InlineData(Way.OrleansClient)]
     public async Task A_range_is_read_by_every_option(Way way)
     {
         await using var client = To(way);
@@ -71,6 +73,7 @@ public sealed class KeyValueTests(BothServers servers) : ClientTest(servers)
     [InlineData(Way.Etcd)]
     [InlineData(Way.Granary)]
     [InlineData(Way.InCluster)]
+    [InlineData(Way.OrleansClient)]
     public async Task Pages_are_all_of_one_revision(Way way)
     {
         await using var client = To(way);
@@ -107,6 +110,7 @@ public sealed class KeyValueTests(BothServers servers) : ClientTest(servers)
     [InlineData(Way.Etcd)]
     [InlineData(Way.Granary)]
     [InlineData(Way.InCluster)]
+    [InlineData(Way.OrleansClient)]
     public async Task What_the_server_refuses_is_told_by_its_words(Way way)
     {
         await using var client = To(way);
@@ -124,6 +128,7 @@ public sealed class KeyValueTests(BothServers servers) : ClientTest(servers)
     [InlineData(Way.Etcd)]
     [InlineData(Way.Granary)]
     [InlineData(Way.InCluster)]
+    [InlineData(Way.OrleansClient)]
     public async Task A_value_larger_than_a_message_of_grpc_by_default_comes_back(Way way)
     {
         await using var client = To(way);
@@ -144,6 +149,7 @@ public sealed class KeyValueTests(BothServers servers) : ClientTest(servers)
     [InlineData(Way.Etcd)]
     [InlineData(Way.Granary)]
     [InlineData(Way.InCluster)]
+    [InlineData(Way.OrleansClient)]
     public async Task A_call_that_is_given_up_ends_as_such(Way way)
     {
         await using var client = To(way);

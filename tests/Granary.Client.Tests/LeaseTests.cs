@@ -11,6 +11,7 @@ public sealed class LeaseTests(BothServers servers) : ClientTest(servers)
     [InlineData(Way.Etcd)]
     [InlineData(Way.Granary)]
     [InlineData(Way.InCluster)]
+    [InlineData(Way.OrleansClient)]
     public async Task A_lease_is_renewed_and_ends_with_its_keys(Way way)
     {
         await using var client = To(way);
@@ -38,6 +39,7 @@ public sealed class LeaseTests(BothServers servers) : ClientTest(servers)
     [InlineData(Way.Etcd)]
     [InlineData(Way.Granary)]
     [InlineData(Way.InCluster)]
+    [InlineData(Way.OrleansClient)]
     public async Task A_lease_that_somebody_revokes_is_lost(Way way)
     {
         await using var client = To(way);

@@ -7,6 +7,7 @@ public sealed class TxnTests(BothServers servers) : ClientTest(servers)
     [InlineData(Way.Etcd)]
     [InlineData(Way.Granary)]
     [InlineData(Way.InCluster)]
+    [InlineData(Way.OrleansClient)]
     public async Task Every_condition_holds_when_it_is_true_and_not_otherwise(Way way)
     {
         await using var client = To(way);
@@ -39,6 +40,7 @@ public sealed class TxnTests(BothServers servers) : ClientTest(servers)
     [InlineData(Way.Etcd)]
     [InlineData(Way.Granary)]
     [InlineData(Way.InCluster)]
+    [InlineData(Way.OrleansClient)]
     public async Task One_side_is_done_in_one_step_and_told_of(Way way)
     {
         await using var client = To(way);

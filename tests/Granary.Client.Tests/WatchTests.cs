@@ -13,6 +13,7 @@ public sealed class WatchTests(BothServers servers, ITestOutputHelper output) : 
     [InlineData(Way.Etcd)]
     [InlineData(Way.Granary)]
     [InlineData(Way.InCluster)]
+    [InlineData(Way.OrleansClient)]
     public async Task A_watch_tells_what_was_and_what_comes(Way way)
     {
         await using var client = To(way);
@@ -32,6 +33,7 @@ public sealed class WatchTests(BothServers servers, ITestOutputHelper output) : 
     [InlineData(Way.Etcd)]
     [InlineData(Way.Granary)]
     [InlineData(Way.InCluster)]
+    [InlineData(Way.OrleansClient)]
     public async Task A_watch_without_a_start_says_when_it_has_begun(Way way)
     {
         await using var client = To(way);
@@ -50,6 +52,7 @@ public sealed class WatchTests(BothServers servers, ITestOutputHelper output) : 
     [InlineData(Way.Etcd)]
     [InlineData(Way.Granary)]
     [InlineData(Way.InCluster)]
+    [InlineData(Way.OrleansClient)]
     public async Task Kinds_that_are_not_asked_for_are_left_out(Way way)
     {
         await using var client = To(way);
@@ -66,6 +69,7 @@ public sealed class WatchTests(BothServers servers, ITestOutputHelper output) : 
     [InlineData(Way.Etcd)]
     [InlineData(Way.Granary)]
     [InlineData(Way.InCluster)]
+    [InlineData(Way.OrleansClient)]
     public async Task A_revision_that_comes_in_fragments_is_told_whole(Way way)
     {
         await using var client = To(way);
@@ -103,6 +107,7 @@ public sealed class WatchTests(BothServers servers, ITestOutputHelper output) : 
     [InlineData(Way.Etcd)]
     [InlineData(Way.Granary)]
     [InlineData(Way.InCluster)]
+    [InlineData(Way.OrleansClient)]
     public async Task A_watch_that_is_given_up_ends_as_such(Way way)
     {
         await using var client = To(way);

@@ -9,6 +9,9 @@ public enum Way
     /// <summary>Granary, over gRPC.</summary>
     Granary,
 
-    /// <summary>The in-process Granary, through grain calls.</summary>
+    /// <summary>The in-process Granary, from its own silo.</summary>
     InCluster,
+
+    /// <summary>The in-process Granary, from an Orleans client that connects to its gateway.</summary>
+    OrleansClient,
 }

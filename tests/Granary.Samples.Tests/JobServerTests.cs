@@ -111,6 +111,20 @@ public sealed class JobServerTests : SampleTest
         }
     }
 
+    [Fact]
+    public async Task An_Orleans_client_submits_a_job_and_watches_for_its_result()
+    {
+        var (address, gateway) = ($"http://127.0.0.1:{LoopbackPorts.Take()}", $"127.0.0.1:{LoopbackPorts.Take()}");
+        await using var server = Sample.Run(
+            "JobServer", address, "--engine=memory", $"--listen-client-urls={address}", $"--advertise-client-urls={address}", $"--listen-orleans-url=http://{gateway}");
+        await using var client = new GranaryClient(address);
+        await Eventually.Holds("the subscription has started", () => AreToldFromNowOn(client), Generous, Stop);
+
+        await using var sample = Sample.Run("OrleansClient", address, "--gateway", gateway, "--text", "good morning");
+        await Eventually.Holds("the client has printed the result", () => Task.FromResult(sample.Lines.Contains("Result: GOOD MORNING")), Generous, Stop);
+        await server.Stop(Stop);
+    }
+
     // Whether the subscription has stored its first checkpoint.
     private static Task<bool> AreToldFromNowOn(GranaryClient client) => IsAnswered(async () =>
     {

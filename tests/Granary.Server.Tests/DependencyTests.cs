@@ -25,8 +25,10 @@ public sealed class DependencyTests
         ["Api"] = ["Grains", "Backup"],
         ["Gateway"] = ["Api"],
         ["Console"] = ["Gateway", "Client"],
-        ["Hosting"] = ["Console", "Replication.Postgres", "Replication.Raft"],
+        ["Hosting"] = ["Console", "Orleans.Client", "Replication.Postgres", "Replication.Raft"],
         ["Server"] = ["Hosting"],
+        ["Testing"] = ["Server"],
+        ["Orleans.Client"] = ["Client"],
         ["Client"] = ["Protos"],
         ["Configuration"] = ["Client"],
         ["DataProtection"] = ["Client"],
@@ -62,8 +64,8 @@ public sealed class DependencyTests
     [InlineData("System.CommandLine", "granary")]
     [InlineData("Spectre.Console", "granary")]
     [InlineData(
-        "Orleans", "Granary.Api", "Granary.Console", "Granary.Gateway", "Granary.Grains", "Granary.Grains.Abstractions", "Granary.Hosting", "Granary.Replication.Postgres",
-        "Granary.Replication.Raft", "Granary.Streams", "granary")]
+        "Orleans", "Granary.Api", "Granary.Console", "Granary.Gateway", "Granary.Grains", "Granary.Grains.Abstractions", "Granary.Hosting", "Granary.Orleans.Client",
+        "Granary.Replication.Postgres", "Granary.Replication.Raft", "Granary.Streams", "Granary.Testing", "granary")]
     public void A_library_is_used_only_by_its_layers(string library, params string[] layers)
     {
         var users = Directory.GetFiles(AppContext.BaseDirectory, "*.dll").Select(Path.GetFileNameWithoutExtension)

@@ -3,6 +3,7 @@ using Granary.Api.Metrics;
 using Granary.Client;
 using Granary.Client.Connections;
 using Granary.Hosting;
+using Granary.Hosting.InCluster;
 using Granary.Server.InCluster;
 using Granary.TestSupport;
 using Grpc.Core;

@@ -32,6 +32,7 @@ public static class GranaryGrainsExtensions
     {
         var services = silo.Services;
         services.TryAddSingleton(TimeProvider.System);
+        services.TryAddSingleton(static provider => new LeaseClock(provider.GetRequiredService<TimeProvider>()));
         services.AddSingleton(options);
         services.AddMetrics().AddSingleton<KeyRangeMetrics>().AddSingleton<WatchMetrics>().AddSingleton<LeaseMetrics>();
         services.AddSingleton<LatchTable>();

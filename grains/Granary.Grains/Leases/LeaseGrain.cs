@@ -19,10 +19,10 @@ namespace Granary.Grains.Leases;
 /// </summary>
 [Reentrant, KeepAlive, LeaderPlacement, GrainDirectory(HomeDirectory.OfTerms)]
 internal sealed class LeaseGrain(
-    Replica replica, ICommitLog log, RangeWriters writers, ILeadership leadership, TimeProvider time, LeaseMetrics metrics, ILogger<LeaseGrain> logger)
+    Replica replica, ICommitLog log, RangeWriters writers, ILeadership leadership, LeaseClock clock, LeaseMetrics metrics, ILogger<LeaseGrain> logger)
     : Grain, ILeaseGrain, IDisposable
 {
-    private readonly LeaseTimers _timers = new(time, metrics);
+    private readonly LeaseTimers _timers = new(clock.Time, metrics, detectsPauses: !clock.IsSimulated);
     private readonly CancellationTokenSource _deactivating = new();
     private LeaseWrites _writes = null!;
     private LeaseTracker _tracker = null!;
@@ -33,9 +33,9 @@ internal sealed class LeaseGrain(
     {
         (_term, var slot) = LeaseGrainKey.Parse(this.GetPrimaryKeyString());
         _writes = new LeaseWrites(replica, GrainFactory, writers, _term, _timers);
-        _tracker = new LeaseTracker(slot, replica, _writes, _timers, time, metrics);
+        _tracker = new LeaseTracker(slot, replica, _writes, _timers, clock.Time, metrics);
         _tracker.TrackAll();
-        _expiry = new LeaseExpiry(_timers, _tracker, _writes, log, time, metrics, logger).Run(IsCurrentTerm, DeactivateOnIdle, _deactivating.Token);
+        _expiry = new LeaseExpiry(_timers, _tracker, _writes, log, clock.Time, metrics, logger).Run(IsCurrentTerm, DeactivateOnIdle, _deactivating.Token);
         return Task.CompletedTask;
     }
 

@@ -6,7 +6,7 @@ namespace Granary.Grains.Leases;
 /// renewals, so its leases are not charged for that time.
 /// </summary>
 /// <remarks>The owner must call <see cref="CheckClock"/> twice within each <see cref="PauseThreshold"/>.</remarks>
-internal sealed class LeaseTimers(TimeProvider time, LeaseMetrics metrics)
+internal sealed class LeaseTimers(TimeProvider time, LeaseMetrics metrics, bool detectsPauses = true)
 {
     /// <summary>A longer gap between two clock checks counts as a pause, in which leases do not age.</summary>
     public static readonly TimeSpan PauseThreshold = TimeSpan.FromSeconds(1);
@@ -141,7 +141,7 @@ internal sealed class LeaseTimers(TimeProvider time, LeaseMetrics metrics)
     private long Now()
     {
         var now = time.GetTimestamp();
-        if (time.GetElapsedTime(_lastChecked, now) > PauseThreshold)
+        if (detectsPauses && time.GetElapsedTime(_lastChecked, now) > PauseThreshold)
         {
             _paused += now - _lastChecked;
         }

@@ -68,13 +68,18 @@ internal sealed class LeaseService(
         var caller = callers.Of(call);
         await leaders.ConfirmLeadership(call.CancellationToken);
         var response = new LeaseLeasesResponse { Header = member.NewHeader() };
-        var slots = await Task.WhenAll(Enumerable.Range(0, LeaseGrainKey.Slots).Select(slot =>
-            leaders.WithRetries(leader => router.LeaseSlots(leader)[slot].Leases(caller, call.CancellationToken), call.CancellationToken)));
-        response.Leases.AddRange(slots
-            .SelectMany(static leases => leases)
+        response.Leases.AddRange((await Remaining(caller, call.CancellationToken))
             .OrderBy(static lease => lease.Remaining)
             .Select(static lease => new LeaseStatus { ID = lease.Id }));
         return response;
+    }
+
+    /// <summary>Returns every lease with its remaining time, which is not positive if the lease has expired and awaits its revocation.</summary>
+    public async Task<IEnumerable<LeaseRemaining>> Remaining(Caller caller, CancellationToken cancellationToken)
+    {
+        var slots = await Task.WhenAll(Enumerable.Range(0, LeaseGrainKey.Slots).Select(slot =>
+            leaders.WithRetries(leader => router.LeaseSlots(leader)[slot].Leases(caller, cancellationToken), cancellationToken)));
+        return slots.SelectMany(static leases => leases);
     }
 
     /// <summary>Grants a lease, with a generated ID if the request has none.</summary>

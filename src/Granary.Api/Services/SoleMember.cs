@@ -21,7 +21,7 @@ internal sealed class SoleMember(Replica replica, ICommitLog log, LocalMember me
 
     public Task<IReadOnlyList<Member>> List(bool mustBeCurrent)
     {
-        var self = new Member { ID = member.Id, Name = options.Name, PeerURLs = { PeerUrls }, ClientURLs = { options.AdvertiseClientUrls } };
+        var self = new Member { ID = member.Id, Name = options.Name, PeerURLs = { PeerUrls }, ClientURLs = { options.AdvertiseClientUrls.Select(options.WithBoundPort) } };
         return Task.FromResult<IReadOnlyList<Member>>(_added is { } added ? [.. new[] { self, added }.OrderBy(static one => one.ID)] : [self]);
     }
 

@@ -91,6 +91,8 @@ internal static class Flags
                 (o, v) => o with { ListenPeerUrls = [.. FlagValues.List(v).Select(ListenUrl.Parse)] }),
             new("initial-advertise-peer-urls", "URL,...", "URLs at which the other members reach this one (default: --listen-peer-urls).",
                 (o, v) => o with { InitialAdvertisePeerUrls = FlagValues.Urls(v) }),
+            new("listen-orleans-url", "URL", "URL to listen on for Orleans clients, which have full access. With https://, the peer TLS settings apply (default: none).",
+                (o, v) => o with { ListenOrleansUrl = v.Length == 0 ? null : ListenUrl.Parse(v) }, IsOwn: true),
             new("heartbeat-interval", "MILLISECONDS", "Time between the leader's heartbeats (default: 100).",
                 (o, v) => o with { Times = o.Times with { HeartbeatInterval = TimeSpan.FromMilliseconds(FlagValues.PositiveInt(v)) } }),
             new("election-timeout", "MILLISECONDS", "Time without a heartbeat after which another member becomes the leader (default: 1000).",

@@ -86,6 +86,9 @@ internal sealed record ServerOptions
     /// <summary>Where this member listens for the others; unused by a single server.</summary>
     public IReadOnlyList<ListenUrl> ListenPeerUrls { get; init; } = [ListenUrl.Parse("http://localhost:2380")];
 
+    /// <summary>Where the silo's gateway listens for Orleans clients; null for no gateway.</summary>
+    public ListenUrl? ListenOrleansUrl { get; init; }
+
     /// <summary>The explicitly configured URLs at which other members reach this one, or null.</summary>
     public IReadOnlyList<string>? InitialAdvertisePeerUrls { get; init; }
 

@@ -1,4 +1,5 @@
 using System.Collections;
+using Granary.Hosting.OrleansClients;
 using Granary.Replication.Engines;
 using Granary.Replication.Postgres.ConnectionStrings;
 
@@ -104,7 +105,7 @@ internal static class Settings
             throw new SettingsException("--enable-grain-dashboard is part of the console, and requires --enable-console and --enable-grpc-gateway");
         }
 
-        options = options with { Advisories = [.. settings.Where(StartsWithTilde).Select(TildeAdvisory), .. TlsChecks.OfClients(options), .. CheckRequestSize(options)] };
+        options = options with { Advisories = [.. settings.Where(StartsWithTilde).Select(TildeAdvisory), .. TlsChecks.OfClients(options), .. GatewayPort.Check(options), .. CheckRequestSize(options)] };
         options = EngineChoice.BySettings(options, settings, warn);
         options = WithPostgres(options, environment);
         CheckTimes(options.Times);

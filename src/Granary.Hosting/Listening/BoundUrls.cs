@@ -19,6 +19,10 @@ internal sealed class BoundUrls
 
     public void Add(ListenUrl url, ListenerPurpose purpose, ListenOptions listener) => _listeners.Add((url, purpose, listener));
 
+    /// <summary>Returns the bound form of a listen URL with port 0, and any other URL unchanged.</summary>
+    public string WithBoundPort(string url) =>
+        _listeners.Where(entry => entry.Url.Text == url).Select(static entry => Resolved(entry.Url, entry.Listener).Text).FirstOrDefault(url);
+
     private static ListenUrl Resolved(ListenUrl url, ListenOptions listener) => url.EndPoint?.Port == 0 && listener.IPEndPoint is { } bound
         ? url with { Text = $"{url.Text[..url.Text.LastIndexOf(':')]}:{bound.Port}", EndPoint = bound }
         : url;

@@ -37,16 +37,26 @@ internal sealed record PeerEndpoint(IPEndPoint Listen, IPEndPoint Advertised)
     {
         foreach (var listen in options.ListenPeerUrls.Select(static url => url.EndPoint!))
         {
-            try
+            if (WhyNotFree(listen) is { } reason)
             {
-                using var probe = new Socket(listen.AddressFamily, SocketType.Stream, ProtocolType.Tcp);
-                probe.Bind(listen);
-                probe.Listen();
+                throw new SettingsException($"cannot listen for peers on {listen}: {reason}. Each member needs its own --listen-peer-urls");
             }
-            catch (SocketException exception)
-            {
-                throw new SettingsException($"cannot listen for peers on {listen}: {SystemErrors.OfListener(exception)}. Each member needs its own --listen-peer-urls");
-            }
+        }
+    }
+
+    /// <summary>Returns why an endpoint cannot be bound, or null if it can.</summary>
+    public static string? WhyNotFree(IPEndPoint listen)
+    {
+        try
+        {
+            using var probe = new Socket(listen.AddressFamily, SocketType.Stream, ProtocolType.Tcp);
+            probe.Bind(listen);
+            probe.Listen();
+            return null;
+        }
+        catch (SocketException exception)
+        {
+            return SystemErrors.OfListener(exception);
         }
     }
 

@@ -16,7 +16,7 @@ using SiloTlsOptions = Orleans.Connections.Security.TlsOptions;
 namespace Granary.Hosting.Membership;
 
 /// <summary>
-/// Secures the connections of silos and of Raft, either with certificates from a CA or with self-signed ones, which the members publish if the engine has a
+/// Secures the connections of silos, of Orleans clients and of Raft, either with certificates from a CA or with self-signed ones, which the members publish if the engine has a
 /// registry for them. Certificates are reloaded on a new connection if their files have changed.
 /// </summary>
 internal sealed partial class PeerTls : IPeerSecurity
@@ -51,6 +51,18 @@ internal sealed partial class PeerTls : IPeerSecurity
     /// <summary>Returns null if the peer URLs do not use TLS. The data directory must be open.</summary>
     /// <exception cref="SettingsException">The files cannot be used.</exception>
     public static PeerTls? Of(ServerOptions options, ILoggerFactory loggers) => options.ListenPeerUrls[0].IsSecure ? new PeerTls(options, loggers.CreateLogger<PeerTls>()) : null;
+
+    /// <summary>Requires of Orleans clients the certificates that members need. It has no effect if the gateway does not use TLS.</summary>
+    /// <exception cref="SettingsException">The files cannot be used.</exception>
+    public static void SecureGateway(IServiceCollection services, ServerOptions options, ILoggerFactory loggers)
+    {
+        if (options.ListenOrleansUrl is { IsSecure: true })
+        {
+            var tls = new PeerTls(options, loggers.CreateLogger<PeerTls>());
+            services.Configure<SiloConnectionOptions>(silo =>
+                silo.ConfigureGatewayInboundConnection(builder => PerConnection(builder, (inner, remote) => inner.UseServerTls(tls.Inbound(remote, isMember: false)))));
+        }
+    }
 
     public async Task<Stream> Accept(Stream connection, IPEndPoint remote, CancellationToken cancellationToken)
     {
@@ -105,7 +117,7 @@ internal sealed partial class PeerTls : IPeerSecurity
     /// <summary>Secures all connections between silos. The library's options are created per connection, because validation depends on the remote address.</summary>
     public void Secure(SiloConnectionOptions silos)
     {
-        silos.ConfigureSiloInboundConnection(builder => PerConnection(builder, (inner, remote) => inner.UseServerTls(Inbound(remote))));
+        silos.ConfigureSiloInboundConnection(builder => PerConnection(builder, (inner, remote) => inner.UseServerTls(Inbound(remote, isMember: true))));
         silos.ConfigureSiloOutboundConnection(builder => PerConnection(builder, (inner, remote) => inner.UseClientTls(Outbound(remote))));
     }
 
@@ -116,11 +128,11 @@ internal sealed partial class PeerTls : IPeerSecurity
         return inner.Use(_ => next).Build()(connection);
     });
 
-    private SiloTlsOptions Inbound(IPEndPoint? remote)
+    private SiloTlsOptions Inbound(IPEndPoint? remote, bool isMember)
     {
         // The library requires a certificate in its options, but would send it without its chain.
         var certificate = Current().Server;
-        var options = Validating(remote, isOutbound: false, certificate);
+        var options = Validating(remote, isOutbound: false, isMember, certificate);
         options.OnAuthenticateAsServer = (_, server) =>
         {
             server.ServerCertificateSelectionCallback = null;
@@ -136,7 +148,7 @@ internal sealed partial class PeerTls : IPeerSecurity
     private SiloTlsOptions Outbound(IPEndPoint? remote)
     {
         var certificate = Current().Client;
-        var options = Validating(remote, isOutbound: true, certificate);
+        var options = Validating(remote, isOutbound: true, isMember: true, certificate);
         options.OnAuthenticateAsClient = (_, client) =>
         {
             client.TargetHost = remote?.Address.ToString() ?? "";
@@ -147,7 +159,7 @@ internal sealed partial class PeerTls : IPeerSecurity
         return options;
     }
 
-    private SiloTlsOptions Validating(IPEndPoint? remote, bool isOutbound, SslStreamCertificateContext own)
+    private SiloTlsOptions Validating(IPEndPoint? remote, bool isOutbound, bool isMember, SslStreamCertificateContext own)
     {
         var mode = isOutbound || _options.RequiresClientCertificate ? RemoteCertificateMode.RequireCertificate : RemoteCertificateMode.NoCertificate;
         return new SiloTlsOptions
@@ -156,7 +168,7 @@ internal sealed partial class PeerTls : IPeerSecurity
             RemoteCertificateMode = mode,
             ClientCertificateMode = mode,
             RemoteCertificateValidation = (certificate, sent, errors) =>
-                Accepts(remote, certificate, sent, named => AddressObjection(named, errors.HasFlag(SslPolicyErrors.RemoteCertificateNameMismatch) ? remote : null)),
+                Accepts(remote, certificate, sent, named => AddressObjection(named, isMember && errors.HasFlag(SslPolicyErrors.RemoteCertificateNameMismatch) ? remote : null)),
         };
     }
 

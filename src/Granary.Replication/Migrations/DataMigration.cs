@@ -45,7 +45,7 @@ public sealed partial class DataMigration
 
     private string Parent => Path.GetDirectoryName(_options.Store)!;
 
-    /// <summary>Whether <see cref="Run"/> has work to do: the store has an earlier format, or a migration was interrupted. Writes nothing.</summary>
+    /// <summary>Whether <c>Run</c> has work to do: the store has an earlier format, or a migration was interrupted. Writes nothing.</summary>
     /// <exception cref="UnsupportedFormatException">This build can neither open nor migrate the data.</exception>
     /// <exception cref="StoreDamagedException">The store's files cannot be read.</exception>
     /// <exception cref="MigrationException">The work directory holds files that are not a migration's.</exception>

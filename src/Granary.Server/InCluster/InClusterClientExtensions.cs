@@ -1,4 +1,5 @@
 using Granary.Client;
+using Granary.Hosting.InCluster;
 using Granary.Server.InCluster;
 using Microsoft.Extensions.DependencyInjection.Extensions;
 using Microsoft.Extensions.Options;
@@ -16,7 +17,6 @@ public static class InClusterClientExtensions
     {
         ArgumentNullException.ThrowIfNull(silo);
         silo.Services.Configure(configure ?? (static _ => { }));
-        silo.Services.TryAddSingleton<InClusterAdapter>();
         silo.Services.TryAddSingleton<IGranaryClient>(static services => new GranaryClient(
             new InClusterCalls(services.GetRequiredService<InClusterAdapter>(), services.GetRequiredService<IOptions<InClusterClientOptions>>().Value, TimeProvider.System),
             TimeProvider.System));

@@ -9,6 +9,8 @@
       <Type Name="Granary.Grains.Serialization.CallerSurrogate" Dynamic="Required All" />
       <Type Name="Granary.Grains.Serialization.EtcdExceptionSurrogate" Dynamic="Required All" />
     </Assembly>
+    <Assembly Name="Granary.Hosting" />
+    <Assembly Name="Granary.Orleans.Client" />
     <Assembly Name="Granary.Streams">
       <Type Name="Granary.Streams.CommitRange" Dynamic="Required All" />
     </Assembly>

@@ -2,10 +2,10 @@ using System.Net.WebSockets;
 using System.Text;
 using System.Text.Json;
 using Google.Protobuf;
+using Granary.Hosting.InCluster;
 using Granary.Mvcc.Auth;
 using Granary.Protos;
 using Granary.Replication.Roles;
-using Granary.Server.InCluster;
 using Granary.TestSupport;
 using Grpc.Core;
 using Microsoft.Extensions.DependencyInjection;
@@ -100,7 +100,7 @@ internal sealed class PipelineServer : IAsyncDisposable
     private async Task InProcess(PutRequest request, bool requiresLeader, TimeSpan? timeout)
     {
         using var ended = new CancellationTokenSource(timeout ?? Timeout.InfiniteTimeSpan);
-        using var call = new InClusterCall(PutPath, Caller.Anonymous, requiresLeader, ended.Token, CancellationToken.None);
+        using var call = new InClusterCall(PutPath, CallOrigin.InProcess(userName: null) with { Caller = Caller.Anonymous }, requiresLeader, ended.Token, CancellationToken.None);
         await Services.GetRequiredService<InClusterAdapter>().Call(request, call);
     }
 

@@ -4,7 +4,7 @@ using Granary.Api.Pipeline;
 using Granary.Mvcc.Errors;
 using Grpc.Core;
 
-namespace Granary.Server.InCluster;
+namespace Granary.Hosting.InCluster;
 
 /// <summary>The in-process adapter of the request pipeline. Its failures are those that a gRPC client would see.</summary>
 internal sealed class InClusterAdapter(RpcMethods methods, RequestPipeline pipeline, LongRunningCalls longRunning) : IDisposable
@@ -42,6 +42,24 @@ internal sealed class InClusterAdapter(RpcMethods methods, RequestPipeline pipel
         }
     }
 
+    /// <summary>Parses the request of a method.</summary>
+    /// <exception cref="RpcException">The server has no such method, or the request is malformed.</exception>
+    public IMessage Parse(string method, byte[] request)
+    {
+        try
+        {
+            return methods[method].Descriptor.InputType.Parser.ParseFrom(request);
+        }
+        catch (KeyNotFoundException)
+        {
+            throw new RpcException(new Status(StatusCode.Unimplemented, $"This server has no method {method}. Upgrade it to the release of the client."));
+        }
+        catch (InvalidProtocolBufferException exception)
+        {
+            throw new RpcException(new Status(StatusCode.InvalidArgument, $"Cannot parse the request: {exception.Message}"));
+        }
+    }
+
     // The services are disposed of after this. A remaining client then fails like any disposed client, and does not retry.
     public void Dispose() => _isClosed = true;
 
@@ -49,7 +67,7 @@ internal sealed class InClusterAdapter(RpcMethods methods, RequestPipeline pipel
 
     private RpcMethod MethodOf(InClusterCall call)
     {
-        ObjectDisposedException.ThrowIf(_isClosed, typeof(GranaryHost));
+        ObjectDisposedException.ThrowIf(_isClosed, typeof(GranaryServer));
         return methods[call.Method];
     }
 }

@@ -2,15 +2,15 @@ using System.Net;
 using Granary.Api.Calls;
 using Granary.Mvcc.Auth;
 
-namespace Granary.Server.InCluster;
+namespace Granary.Hosting.InCluster;
 
-/// <summary>The context of a call from a grain or service in this process. It needs no authentication and uses no network.</summary>
+/// <summary>The context of a call from a grain or service in this process, or from an Orleans client. It needs no authentication.</summary>
 /// <param name="method">The method's path.</param>
-/// <param name="caller">The identity under which the call is made.</param>
+/// <param name="origin">The source of the call.</param>
 /// <param name="requiresLeader">Whether the call fails while there is no leader.</param>
 /// <param name="ended">Canceled at the deadline, or with <paramref name="canceled"/>.</param>
 /// <param name="canceled">The caller's own token.</param>
-internal sealed class InClusterCall(string method, Caller caller, bool requiresLeader, CancellationToken ended, CancellationToken canceled) : CallContext(method), IDisposable
+internal sealed class InClusterCall(string method, CallOrigin origin, bool requiresLeader, CancellationToken ended, CancellationToken canceled) : CallContext(method), IDisposable
 {
     private List<IDisposable>? _held;
 
@@ -20,11 +20,17 @@ internal sealed class InClusterCall(string method, Caller caller, bool requiresL
 
     public override IPEndPoint? RemoteEndPoint => null;
 
-    public override string Peer => "in-cluster";
+    public override string Peer => origin.Peer;
 
-    public override Caller? TrustedCaller => caller;
+    public override Caller? TrustedCaller => origin.Caller;
 
-    public override string? Metadata(string key) => key == RequireLeaderKey && requiresLeader ? "true" : null;
+    public override string? Metadata(string key) => key switch
+    {
+        RequireLeaderKey when requiresLeader => "true",
+        TraceParentKey => origin.TraceParent,
+        TraceStateKey => origin.TraceState,
+        _ => null,
+    };
 
     public override void HoldUntilEnd(IDisposable held) => (_held ??= []).Add(held);
 

@@ -1,0 +1,34 @@
+using System.Net;
+using Granary.Client;
+using Granary.Orleans.Client;
+using Granary.Samples.JobServer;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Hosting;
+using Microsoft.Extensions.Logging;
+using Orleans.Configuration;
+
+var builder = Host.CreateApplicationBuilder(args);
+builder.Logging.SetMinimumLevel(LogLevel.Warning);
+builder.UseOrleansClient(client => client
+    .UseStaticClustering(IPEndPoint.Parse(builder.Configuration["gateway"] ?? "127.0.0.1:30000"))
+    .Configure<ClusterOptions>(cluster => cluster.ClusterId = builder.Configuration["cluster-id"] ?? "granary")
+    .AddGranaryClient());
+using var host = builder.Build();
+await host.StartAsync();
+
+var stopping = host.Services.GetRequiredService<IHostApplicationLifetime>().ApplicationStopping;
+var store = host.Services.GetRequiredService<IGranaryClient>();
+var before = (await store.GetStatusAsync(stopping)).Revision;
+
+// A call to the application's grain.
+var id = await host.Services.GetRequiredService<IGrainFactory>().GetGrain<IJobQueueGrain>("sample").Submit(builder.Configuration["text"] ?? "hello", stopping);
+Console.WriteLine($"Submitted job {id}.");
+
+// A watch of the store, over the same connection. It starts before the job, so that it cannot miss the result.
+await foreach (var update in store.WatchAsync("done/" + id, new WatchOptions { StartRevision = before + 1 }, stopping))
+{
+    Console.WriteLine($"Result: {update.Events[0].KeyValue.Value}");
+    break;
+}
+
+await host.StopAsync();

@@ -1,0 +1,76 @@
+using System.Net;
+using Granary.Hosting.Configuration;
+using Granary.Hosting.Membership;
+using Orleans.Configuration;
+
+namespace Granary.Hosting.OrleansClients;
+
+/// <summary>The silo's gateway, to which Orleans clients connect. Like the peer port, it gives full access to every process that it accepts.</summary>
+/// <param name="Listen">The listen address.</param>
+/// <param name="Advertised">The address that clients connect to. Orleans routes their first calls by it, so its IP address must be the silo's own.</param>
+internal sealed record GatewayPort(IPEndPoint Listen, IPEndPoint Advertised)
+{
+    private const string Flag = "--listen-orleans-url";
+
+    /// <summary>Checks the gateway's settings, and returns warnings about them.</summary>
+    /// <exception cref="SettingsException">The settings cannot be used.</exception>
+    public static string[] Check(ServerOptions options)
+    {
+        if (options.ListenOrleansUrl is not { } url)
+        {
+            return [];
+        }
+
+        if (url.EndPoint is not { Port: > 0 } listen)
+        {
+            throw new SettingsException($"{Flag}: specify an address and a port other than 0, such as http://127.0.0.1:30000");
+        }
+
+        if (options.Raft.IsWitness)
+        {
+            throw new SettingsException($"{Flag}: a witness has no silo, and serves no clients");
+        }
+
+        var tls = options.PeerTls;
+        if (!url.IsSecure)
+        {
+            return options.ListenPeerUrls.Any(static peer => peer.IsSecure) || tls.HasCertificate || tls.RequiresClientCertificate
+                ? throw new SettingsException($"{Flag}={url} would bypass the peer TLS settings, because an Orleans client has the access of a member: listen on https://")
+                : IPAddress.IsLoopback(listen.Address) ? []
+                : [$"{url} does not use TLS: any process that reaches it has full access. Listen for Orleans clients on https://, and set --peer-trusted-ca-file"];
+        }
+
+        return tls is { CertificateFile: not null, KeyFile: not null, TrustedCaFile: not null } && (tls.ClientCertificateFile is null) == (tls.ClientKeyFile is null) ? []
+            : throw new SettingsException($"{Flag}={url} needs --peer-cert-file, --peer-key-file and --peer-trusted-ca-file, to verify the certificates of Orleans clients");
+    }
+
+    /// <summary>Returns the gateway of a starting server, or null if it has none.</summary>
+    /// <exception cref="SettingsException">The port is in use, or clients would have no address to connect to.</exception>
+    public static GatewayPort? Reserve(ServerOptions options, PeerEndpoint? peer)
+    {
+        if (options.ListenOrleansUrl is not { EndPoint: { } listen } url)
+        {
+            return null;
+        }
+
+        var isWildcard = listen.Address.Equals(IPAddress.Any) || listen.Address.Equals(IPAddress.IPv6Any);
+        var address = peer?.Advertised.Address
+            ?? (!isWildcard ? listen.Address : options.InitialAdvertisePeerUrls is not null ? PeerEndpoint.Of(options).Advertised.Address : null)
+            ?? throw new SettingsException($"{Flag}={url} is not an address that clients can connect to: name one, or give the host in --initial-advertise-peer-urls");
+        if (!isWildcard && !IPAddress.IsLoopback(listen.Address) && !listen.Address.Equals(address))
+        {
+            throw new SettingsException($"{Flag}={url}: clients must connect to {address}, the address of this member's peer URL. Listen on that address, or on 0.0.0.0");
+        }
+
+        return PeerEndpoint.WhyNotFree(listen) is { } reason
+            ? throw new SettingsException($"cannot listen for Orleans clients on {listen}: {reason}. Each server needs its own {Flag}")
+            : new GatewayPort(listen, new IPEndPoint(isWildcard ? address : listen.Address, listen.Port));
+    }
+
+    /// <summary>Opens the gateway when the silo starts.</summary>
+    public void AddTo(EndpointOptions endpoint)
+    {
+        endpoint.GatewayPort = Listen.Port;
+        endpoint.GatewayListeningEndpoint = Listen;
+    }
+}

@@ -1,0 +1,93 @@
+using Google.Protobuf;
+using Granary.Grains.Placement;
+using Granary.Hosting.InCluster;
+using Granary.Orleans.Client;
+using Grpc.Core;
+using Orleans.GrainDirectory;
+using Orleans.Placement;
+using Orleans.Runtime;
+
+namespace Granary.Hosting.OrleansClients;
+
+/// <summary>Holds one watch or snapshot stream of an Orleans client, on the silo whose gateway received it.</summary>
+/// <remarks>
+/// Orleans does not report a client that has disappeared, so the grain ends a stream that is no longer read. A client whose calls move to another gateway
+/// reaches a grain without a stream, and gets the same error.
+/// </remarks>
+[PreferLocalPlacement, GrainDirectory(HomeDirectory.OfThisSilo)]
+internal sealed class StreamCallGrain(InClusterAdapter adapter) : Grain, IStreamCallGrain
+{
+    // A batch ends with the response that reaches this size.
+    private const int BatchBytes = 1 << 20;
+
+    private static readonly TimeSpan IdleTimeout = TimeSpan.FromMinutes(1);
+
+    private InClusterStream<byte[]>? _stream;
+    private IGrainTimer? _idle;
+
+    public async Task<StoreResponse> Open(StoreRequest request, CancellationToken cancellationToken)
+    {
+        try
+        {
+            _stream ??= new InClusterStream<byte[]>(
+                adapter, request.Method, adapter.Parse(request.Method, request.Message), CallOrigin.Of(request), static response => response.ToByteArray(), CancellationToken.None);
+        }
+        catch (RpcException exception)
+        {
+            return End(StoreResponse.Failure(exception.Status));
+        }
+
+        _idle ??= this.RegisterGrainTimer(Close, IdleTimeout, Timeout.InfiniteTimeSpan);
+        return await Read(cancellationToken);
+    }
+
+    public async Task<StoreResponse> Read(CancellationToken cancellationToken)
+    {
+        if (_stream is not { Responses: var responses })
+        {
+            return End(StoreResponse.Failure(new Status(
+                StatusCode.Unavailable, $"The stream has ended, because the client changed its gateway or did not read for {IdleTimeout.TotalSeconds} seconds.")));
+        }
+
+        _idle!.Change(IdleTimeout, Timeout.InfiniteTimeSpan);
+        using var poll = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
+        poll.CancelAfter(IStreamCallGrain.PollTime);
+        try
+        {
+            if (!await responses.WaitToReadAsync(poll.Token))
+            {
+                return End(StoreResponse.Last([]));
+            }
+        }
+        catch (RpcException exception)
+        {
+            return End(StoreResponse.Failure(exception.Status));
+        }
+        catch (OperationCanceledException) when (poll.IsCancellationRequested)
+        {
+            return cancellationToken.IsCancellationRequested ? End(StoreResponse.Failure(Status.DefaultCancelled)) : StoreResponse.Part([]);
+        }
+
+        var batch = new List<byte[]>();
+        for (var bytes = 0; bytes < BatchBytes && responses.TryRead(out var next); bytes += next.Length)
+        {
+            batch.Add(next);
+        }
+
+        return StoreResponse.Part([.. batch]);
+    }
+
+    public Task Close()
+    {
+        DeactivateOnIdle();
+        return Task.CompletedTask;
+    }
+
+    public override Task OnDeactivateAsync(DeactivationReason reason, CancellationToken cancellationToken) => _stream?.DisposeAsync().AsTask() ?? Task.CompletedTask;
+
+    private StoreResponse End(StoreResponse last)
+    {
+        DeactivateOnIdle();
+        return last;
+    }
+}

@@ -1,0 +1,46 @@
+using Google.Protobuf;
+using Granary.Grains.Placement;
+using Granary.Hosting.InCluster;
+using Granary.Orleans.Client;
+using Grpc.Core;
+using Microsoft.Extensions.Options;
+using Orleans.Concurrency;
+using Orleans.Configuration;
+using Orleans.GrainDirectory;
+using Orleans.Placement;
+using Orleans.Runtime;
+
+namespace Granary.Hosting.OrleansClients;
+
+/// <summary>Passes the unary calls of Orleans clients to the request pipeline. It has no state, and runs on the silo whose gateway received the call.</summary>
+[Reentrant, PreferLocalPlacement, GrainDirectory(HomeDirectory.OfThisSilo)]
+internal sealed class UnaryCallGrain(InClusterAdapter adapter, IOptions<SiloMessagingOptions> messaging) : Grain, IUnaryCallGrain
+{
+    // Space for the fields that surround a response in an Orleans message.
+    private const int EnvelopeBytes = 1024;
+
+    // Outside the grain's turns, so that calls run in parallel.
+    public Task<StoreResponse> Call(StoreRequest request, TimeSpan timeout, CancellationToken cancellationToken) =>
+        Task.Run(() => Serve(request, timeout, cancellationToken), CancellationToken.None);
+
+    private async Task<StoreResponse> Serve(StoreRequest request, TimeSpan timeout, CancellationToken cancellationToken)
+    {
+        using var ends = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
+        ends.CancelAfter(timeout);
+        RequestContext.Clear();
+        try
+        {
+            using var call = new InClusterCall(request.Method, CallOrigin.Of(request), requiresLeader: false, ends.Token, cancellationToken);
+            var response = await adapter.Call(adapter.Parse(request.Method, request.Message), call);
+            var (bytes, maxBytes) = (response.CalculateSize(), messaging.Value.MaxMessageBodySize - EnvelopeBytes);
+
+            // Unknown, because the request may have been a write that is now committed.
+            return bytes <= maxBytes ? StoreResponse.Last([response.ToByteArray()]) : StoreResponse.Failure(new Status(
+                StatusCode.Unknown, $"The response has {bytes} bytes, but an Orleans message holds only {maxBytes}. Read the range in pages, or use a gRPC client."));
+        }
+        catch (RpcException exception)
+        {
+            return StoreResponse.Failure(exception.Status);
+        }
+    }
+}

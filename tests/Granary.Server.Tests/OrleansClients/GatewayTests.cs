@@ -1,0 +1,139 @@
+using System.Net;
+using System.Security.Cryptography;
+using System.Security.Cryptography.X509Certificates;
+using System.Text.RegularExpressions;
+using Granary.Client;
+using Granary.Testing;
+using Granary.TestSupport;
+using Orleans.Configuration;
+using Orleans.Connections.Security;
+using Orleans.Runtime;
+
+namespace Granary.Server.Tests.OrleansClients;
+
+/// <summary>The gateway of server processes: its settings, its TLS, and failover between members.</summary>
+public sealed class GatewayTests : IDisposable
+{
+    private static readonly TimeSpan Generous = TimeSpan.FromSeconds(120);
+
+    private readonly string _directory = Directory.CreateTempSubdirectory("granary-gateway-").FullName;
+
+    private static CancellationToken Stop => TestContext.Current.CancellationToken;
+
+    public void Dispose() => Directory.Delete(_directory, recursive: true);
+
+    [Theory]
+    [InlineData("http://127.0.0.1:0", "", "a port other than 0")]
+    [InlineData("unix://gateway", "", "an address and a port")]
+    [InlineData("http://0.0.0.0:1", "", "give the host in --initial-advertise-peer-urls")]
+    [InlineData("http://127.0.0.1:1", "listen-peer-urls=https://127.0.0.1:2", "would bypass the peer TLS settings")]
+    [InlineData("http://127.0.0.1:1", "peer-trusted-ca-file=ca.pem", "would bypass the peer TLS settings")]
+    [InlineData("https://127.0.0.1:1", "peer-auto-tls=true", "needs --peer-cert-file, --peer-key-file and --peer-trusted-ca-file")]
+    public async Task Settings_that_cannot_work_or_would_leave_the_gateway_open_are_rejected(string url, string other, string expected)
+    {
+        var options = new GranaryTestServerOptions { Settings = { ["listen-orleans-url"] = url } };
+        if (other.Split('=') is [var name, var value])
+        {
+            options.Settings[name] = value;
+        }
+
+        Assert.Contains(expected, (await Assert.ThrowsAsync<InvalidOperationException>(() => GranaryTestServer.StartAsync(options, Stop))).Message, StringComparison.Ordinal);
+    }
+
+    // Orleans would share the port with the other server.
+    [Fact]
+    public async Task A_port_in_use_is_rejected()
+    {
+        var options = new GranaryTestServerOptions { Settings = { ["listen-orleans-url"] = $"http://127.0.0.1:{LoopbackPorts.Take()}" } };
+        await using var first = await GranaryTestServer.StartAsync(options, Stop);
+        var second = await Assert.ThrowsAsync<InvalidOperationException>(() => GranaryTestServer.StartAsync(options, Stop));
+        Assert.StartsWith("cannot listen for Orleans clients", second.Message, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task With_TLS_only_a_certificate_that_a_member_could_use_is_accepted()
+    {
+        var authority = new Authority(_directory, "peers");
+        var (certificate, key) = authority.Issue("member");
+        var revoked = authority.Issue("revoked");
+        var gateway = new IPEndPoint(IPAddress.Loopback, LoopbackPorts.Take());
+        await using var server = await TestSupport.Server.Start(
+            Product.Granary,
+            Stop,
+            $"--listen-orleans-url=https://{gateway}",
+            $"--peer-cert-file={certificate}",
+            $"--peer-key-file={key}",
+            $"--peer-trusted-ca-file={authority.CertificateFile}",
+            $"--peer-crl-file={authority.Revoke(revoked.CertificateFile)}",
+            "--peer-cert-allowed-cn=application,revoked");
+
+        await Assert.ThrowsAnyAsync<OrleansException>(() => OrleansClientHost.Connect([gateway], "granary"));
+        var foreign = new Authority(Directory.CreateDirectory(Path.Combine(_directory, "foreign")).FullName, "foreign").Issue("application");
+        foreach (var files in (IEnumerable<(string, string)?>)[null, revoked, authority.Issue("other"), foreign])
+        {
+            await Assert.ThrowsAnyAsync<OrleansException>(() => Connect(files));
+        }
+
+        await using var client = await Connect(authority.Issue("application", hasAddress: false, host: "application.test"));
+        await client.Store.PutAsync("key", "value", cancellationToken: Stop);
+        Assert.Equal("value", (await client.Store.GetAsync("key", Stop))?.Value.ToString());
+
+        // A snapshot has several batches.
+        await client.Store.PutAsync("large", RandomNumberGenerator.GetBytes(1_400_000), cancellationToken: Stop);
+        Assert.InRange((await client.Store.SnapshotAsync(Stop).ToListAsync(Stop)).Sum(static chunk => chunk.Length), 1_400_000, 10_000_000);
+
+        Task<OrleansClientHost> Connect((string Certificate, string Key)? files) => OrleansClientHost.Connect([gateway], "granary", client => client.UseTls(tls =>
+        {
+            tls.LocalCertificate = files is var (file, keyFile) ? X509Certificate2.CreateFromPemFile(file, keyFile) : null;
+            tls.ClientCertificateMode = files is null ? RemoteCertificateMode.NoCertificate : tls.ClientCertificateMode;
+            tls.OnAuthenticateAsClient = static (_, handshake) => handshake.TargetHost = "127.0.0.1";
+            tls.AllowAnyRemoteCertificate();
+        }));
+    }
+
+    [Theory]
+    [Trait(Tier.Name, Tier.Full)]
+    [InlineData(ClusterEngine.Raft)]
+    [InlineData(ClusterEngine.Postgres)]
+    public async Task Calls_and_a_watch_continue_while_each_member_in_turn_is_killed(ClusterEngine engine)
+    {
+        await using var group = await MemberGroup.Start(Product.Granary, engine, 3, Stop);
+        var gateways = group.Servers.Select(static _ => new IPEndPoint(IPAddress.Loopback, LoopbackPorts.Take())).ToArray();
+        foreach (var (server, gateway) in group.Servers.Zip(gateways))
+        {
+            await server.Stop(Stop);
+            server.Flags.Add($"--listen-orleans-url=http://{gateway}");
+            await server.StartAgain(Stop);
+        }
+
+        var clusterId = "";
+        await Eventually.Holds(
+            "the cluster ID is logged", () => Task.FromResult((clusterId = Regex.Match(group.Logs, @"with cluster ID ([\w-]+)").Groups[1].Value).Length > 0), Generous, Stop);
+        await using var client = await OrleansClientHost.Connect(
+            gateways, clusterId, static client => client.Configure<GatewayOptions>(static list => list.GatewayListRefreshPeriod = TimeSpan.FromSeconds(1)));
+        await using var updates = client.Store.WatchAsync(KeyRange.Prefix("key/"), new WatchOptions { StartRevision = 1 }, Stop).GetAsyncEnumerator(Stop);
+        await WriteAndWatch("key/first");
+        foreach (var server in group.Servers)
+        {
+            await server.Kill(Stop);
+            await WriteAndWatch($"key/{server.Endpoint}");
+            await server.StartAgain(Stop);
+        }
+
+        async Task WriteAndWatch(string key)
+        {
+            await Eventually.Holds(
+                $"{key} is written",
+                async () => await Record.ExceptionAsync(() => client.Store.Txn().If(When.IsMissing(key)).Then(Op.Put(key, "")).CommitAsync(Stop)) switch
+                {
+                    null => true,
+                    GranaryException => false,
+                    var other => throw new InvalidOperationException("The client has thrown an exception of another type.", other),
+                },
+                Generous,
+                Stop);
+            Assert.True(await updates.MoveNextAsync().AsTask().WaitAsync(Generous, Stop));
+            Assert.Equal(key, Assert.Single(updates.Current.Events).Key.ToString());
+        }
+    }
+}

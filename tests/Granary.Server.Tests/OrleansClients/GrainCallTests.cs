@@ -1,0 +1,186 @@
+using System.Diagnostics;
+using System.Net;
+using Granary.Client;
+using Granary.Orleans.Client;
+using Granary.Testing;
+using Granary.TestSupport;
+using Grpc.Core;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Time.Testing;
+using Orleans.Configuration;
+using Orleans.Runtime;
+
+namespace Granary.Server.Tests.OrleansClients;
+
+/// <summary>What an Orleans client's calls carry to an embedded server. The client suite runs the API itself over this transport.</summary>
+[Collection(AloneInProcess.Name)]
+public sealed class GrainCallTests
+{
+    private static readonly TimeSpan Generous = TimeSpan.FromSeconds(60);
+
+    private readonly IPEndPoint _gateway = new(IPAddress.Loopback, LoopbackPorts.Take());
+
+    private static CancellationToken Stop => TestContext.Current.CancellationToken;
+
+    [Fact]
+    public async Task A_client_calls_the_grains_of_the_application_and_the_store()
+    {
+        await using var server = await Start(static options => options.ConfigureSilo = static silo => silo.AddGranaryClient());
+        await using var client = await Connect();
+        Assert.Equal(1, await client.Grains.GetGrain<ICounterGrain>("count").Next());
+
+        // The server could not deserialize this value.
+        RequestContext.Set("local", new UriBuilder());
+        Assert.Equal("1", (await client.Store.GetAsync("count", Stop))?.Value.ToString());
+        RequestContext.Clear();
+    }
+
+    [Fact]
+    public async Task A_call_has_the_permissions_of_the_user_that_the_client_names()
+    {
+        await using var server = await Start();
+        await using var trusted = await Connect();
+        var administration = trusted.Store.Administration;
+        await administration.AddUserAsync("root", "secret", Stop);
+        await administration.GrantRoleAsync("root", "root", Stop);
+        await administration.AddUserAsync("reader", null, Stop);
+        await administration.EnableAuthenticationAsync(Stop);
+        await trusted.Store.PutAsync("key", "value", cancellationToken: Stop);
+
+        await using var reader = await Connect(static options => options.UserName = "reader");
+        Assert.Equal(StatusCode.PermissionDenied, (await Assert.ThrowsAsync<GranaryException>(() => reader.Store.GetAsync("key", Stop))).StatusCode);
+        var watch = await Assert.ThrowsAsync<GranaryException>(() => reader.Store.WatchAsync("key", new WatchOptions { StartRevision = 1 }, Stop).FirstAsync(Stop).AsTask());
+        Assert.Equal(StatusCode.PermissionDenied, watch.StatusCode);
+    }
+
+    [Theory]
+    [InlineData(StatusCode.DeadlineExceeded)]
+    [InlineData(StatusCode.Cancelled)]
+    public async Task A_deadline_or_a_cancellation_ends_the_call_on_the_server(StatusCode expected)
+    {
+        var held = new HeldGrants();
+        await using var server = await Start(options => options.ConfigureSilo = silo => silo.Services.AddSingleton<IIncomingGrainCallFilter>(held));
+        await using var client = await Connect(options => options.CallTimeout = expected == StatusCode.Cancelled ? Generous : TimeSpan.FromSeconds(3));
+        using var cancel = CancellationTokenSource.CreateLinkedTokenSource(Stop);
+        var grant = client.Store.GrantLeaseAsync(TimeSpan.FromMinutes(1), cancel.Token);
+        await held.Arrived.Task.WaitAsync(Generous, Stop);
+        if (expected == StatusCode.Cancelled)
+        {
+            await cancel.CancelAsync();
+            await Assert.ThrowsAnyAsync<OperationCanceledException>(() => grant);
+        }
+        else
+        {
+            var late = await Assert.ThrowsAsync<GranaryException>(() => grant);
+            Assert.Equal((StatusCode.DeadlineExceeded, true), (late.StatusCode, late.MayHaveHappened));
+        }
+
+        await held.Canceled.Task.WaitAsync(Generous, Stop);
+    }
+
+    [Fact]
+    public async Task The_span_of_the_server_continues_the_trace_of_the_client()
+    {
+        await using var receiver = await TraceReceiver.Start();
+        await using var server = await Start(options =>
+        {
+            options.Settings["enable-distributed-tracing"] = "true";
+            options.Settings["distributed-tracing-address"] = receiver.Address;
+        });
+        await using var client = await Connect();
+        using var caller = new Activity("caller") { ActivityTraceFlags = ActivityTraceFlags.Recorded }.Start();
+        await client.Store.PutAsync("key", "value", cancellationToken: Stop);
+        var span = await receiver.Await(caller.TraceId, "etcdserverpb.KV/Put");
+        Assert.Equal(caller.SpanId.ToString(), Convert.ToHexStringLower(span.ParentSpanId.Span));
+        await receiver.Await(caller.TraceId, "commit");
+    }
+
+    [Fact]
+    public async Task The_server_ends_a_watch_that_is_closed_or_no_longer_read()
+    {
+        // Grain timers use the silo's clock.
+        var time = new FakeTimeProvider(DateTimeOffset.UtcNow);
+        await using var server = await Start(options => options.ConfigureSilo = silo => silo.Services.AddSingleton<TimeProvider>(time));
+        await using var client = await Connect();
+        await client.Store.PutAsync("key", "1", cancellationToken: Stop);
+        await client.Store.WatchAsync("key", new WatchOptions { StartRevision = 1 }, Stop).FirstAsync(Stop);
+        await Eventually.Holds("the closed watch has ended", () => HasWatchers(server, 0), Generous, Stop);
+
+        await using var updates = client.Store.WatchAsync("key", new WatchOptions { StartRevision = 1 }, Stop).GetAsyncEnumerator(Stop);
+        Assert.True(await updates.MoveNextAsync());
+        await Eventually.Holds("the watch is counted", () => HasWatchers(server, 1), Generous, Stop);
+        await Eventually.Holds(
+            "the unread watch has ended",
+            () =>
+            {
+                time.Advance(TimeSpan.FromSeconds(10));
+                return HasWatchers(server, 0);
+            },
+            Generous,
+            Stop);
+
+        // The client resumes it, and misses nothing.
+        await client.Store.PutAsync("key", "2", cancellationToken: Stop);
+        Assert.True(await updates.MoveNextAsync());
+        Assert.Equal("2", Assert.Single(updates.Current.Events).KeyValue.Value.ToString());
+    }
+
+    [Fact]
+    public async Task A_response_that_does_not_fit_into_a_message_is_an_error_with_a_remedy()
+    {
+        await using var server = await Start(static options =>
+            options.ConfigureSilo = static silo => silo.Configure<SiloMessagingOptions>(static messaging => messaging.MaxMessageBodySize = 1 << 20));
+        await using var client = await Connect();
+        await client.Store.PutAsync("a", new byte[600_000], cancellationToken: Stop);
+        await client.Store.PutAsync("b", new byte[600_000], cancellationToken: Stop);
+        var large = await Assert.ThrowsAsync<GranaryException>(() => client.Store.RangeAsync(KeyRange.All, cancellationToken: Stop));
+        Assert.Contains("Read the range in pages", large.Message, StringComparison.Ordinal);
+        Assert.Equal(2, await client.Store.EnumerateAsync(KeyRange.All, pageSize: 1, cancellationToken: Stop).CountAsync(Stop));
+    }
+
+    [Fact]
+    public async Task A_method_of_a_later_release_is_unimplemented()
+    {
+        await using var server = await Start();
+        await using var client = await Connect();
+        var response = await client.Grains.GetGrain<IUnaryCallGrain>(0).Call(new StoreRequest("/etcdserverpb.KV/Later", [], null, null, null), Generous, Stop);
+        Assert.Equal(StatusCode.Unimplemented, (StatusCode)response.Code);
+    }
+
+    private static async Task<bool> HasWatchers(GranaryTestServer server, int count)
+    {
+        using var http = new HttpClient();
+        var metrics = await http.GetStringAsync(new Uri($"{server.Endpoint}/metrics"), Stop);
+        return metrics.Split('\n').Any(line => line.Split(' ') is [var name, var value, ..] && name.Split('{')[0] == "etcd_debugging_mvcc_watcher_total" && value == $"{count}");
+    }
+
+    private Task<GranaryTestServer> Start(Action<GranaryTestServerOptions>? configure = null)
+    {
+        var options = new GranaryTestServerOptions { Settings = { ["listen-orleans-url"] = $"http://{_gateway}" } };
+        configure?.Invoke(options);
+        return GranaryTestServer.StartAsync(options, Stop);
+    }
+
+    private Task<OrleansClientHost> Connect(Action<GrainCallClientOptions>? configure = null) =>
+        OrleansClientHost.Connect([_gateway], "granary", client => client.AddGranaryClient(configure));
+
+    // Holds the grant at the lease grain until its token is canceled.
+    private sealed class HeldGrants : IIncomingGrainCallFilter
+    {
+        public TaskCompletionSource Arrived { get; } = new(TaskCreationOptions.RunContinuationsAsynchronously);
+
+        public TaskCompletionSource Canceled { get; } = new(TaskCreationOptions.RunContinuationsAsynchronously);
+
+        public async Task Invoke(IIncomingGrainCallContext context)
+        {
+            if (context.InterfaceName.EndsWith("ILeaseGrain", StringComparison.Ordinal) && context.MethodName == "Grant")
+            {
+                using var registration = context.Request.GetCancellationToken().Register(() => Canceled.TrySetResult());
+                Arrived.TrySetResult();
+                await Canceled.Task;
+            }
+
+            await context.Invoke();
+        }
+    }
+}
