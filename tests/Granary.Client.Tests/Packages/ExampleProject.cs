@@ -1,0 +1,74 @@
+using System.Xml.Linq;
+
+namespace Granary.Client.Tests.Packages;
+
+/// <summary>A project outside the repository, whose program is the first example in a package's README.</summary>
+internal sealed class ExampleProject : IDisposable
+{
+    private static readonly string SharedPackages = Path.Combine(Environment.GetFolderPath(Environment.SpecialFolder.UserProfile), ".nuget", "packages");
+
+    private readonly string _framework;
+
+    /// <param name="feed">The source of Granary's packages.</param>
+    /// <param name="framework">The target framework.</param>
+    /// <param name="packages">The packages to reference. The example is that of the first.</param>
+    public ExampleProject(PackageFeed feed, string framework, params string[] packages)
+    {
+        _framework = framework;
+
+        // Granary's packages are restored to a private folder, because the shared one would keep a stale version of them.
+        Write("nuget.config", $"""
+            <configuration>
+              <config><add key="globalPackagesFolder" value="packages" /></config>
+              <packageSources><add key="here" value="{feed.Folder}" /></packageSources>
+              <fallbackPackageFolders><add key="others" value="{SharedPackages}" /></fallbackPackageFolders>
+            </configuration>
+            """);
+        Write("example.csproj", $"""
+            <Project Sdk="Microsoft.NET.Sdk">
+              <PropertyGroup>
+                <OutputType>Exe</OutputType>
+                <TargetFramework>{framework}</TargetFramework>
+                <Nullable>enable</Nullable>
+                <ImplicitUsings>enable</ImplicitUsings>
+                <TreatWarningsAsErrors>true</TreatWarningsAsErrors>
+                <NuGetAudit>false</NuGetAudit>
+              </PropertyGroup>
+              <ItemGroup>{string.Concat(packages.Select(static package => $"""<PackageReference Include="{package}" Version="{VersionOf(package)}" />"""))}</ItemGroup>
+            </Project>
+            """);
+        var readme = File.ReadAllText(Path.Combine(Repository.Root, "src", packages[0], "README.md"));
+        Write("example.cs", readme.Split("```csharp")[1].Split("```")[0]
+            .Replace("\"http://localhost:2379\"", "args[0]", StringComparison.Ordinal)
+            .Replace("\"127.0.0.1:30000\"", "args[0]", StringComparison.Ordinal));
+    }
+
+    public string Folder { get; } = Directory.CreateTempSubdirectory("granary-package-").FullName;
+
+    /// <summary>Builds the program for the installed runtime, and returns its path.</summary>
+    public async Task<string> Build()
+    {
+        await PackageFeed.Run(Folder, "dotnet", "build", "-o", "built");
+        return Path.Combine(Folder, "built", "example");
+    }
+
+    /// <summary>Publishes the program with its own runtime, and returns its path. Any incompatibility is a warning, and therefore an error.</summary>
+    /// <param name="property">The kind of program: <c>PublishAot</c> or <c>SelfContained</c>.</param>
+    public async Task<string> Publish(string property)
+    {
+        // The compiler and the runtime are restored to the shared package folder, where the next run finds them.
+        var tools = Directory.CreateDirectory(Path.Combine(Folder, "tools")).FullName;
+        Write("tools/tools.csproj", $"""<Project Sdk="Microsoft.NET.Sdk"><PropertyGroup><TargetFramework>{_framework}</TargetFramework><{property}>true</{property}></PropertyGroup></Project>""");
+        await PackageFeed.Run(Folder, "dotnet", "restore", tools, "--use-current-runtime", "--packages", SharedPackages);
+        await PackageFeed.Run(Folder, "dotnet", "publish", "example.csproj", "--use-current-runtime", $"-p:{property}=true", "-p:TrimmerSingleWarn=false", "-o", "published");
+        return Path.Combine(Folder, "published", "example");
+    }
+
+    public void Dispose() => Directory.Delete(Folder, recursive: true);
+
+    private static string VersionOf(string package) => package.StartsWith("Granary.", StringComparison.Ordinal) ? PackageFeed.Version
+        : XDocument.Load(Path.Combine(Repository.Root, "Directory.Packages.props")).Descendants("PackageVersion")
+            .Single(pin => pin.Attribute("Include")!.Value == package).Attribute("Version")!.Value;
+
+    private void Write(string file, string text) => File.WriteAllText(Path.Combine(Folder, file), text);
+}
