@@ -44,6 +44,11 @@ internal static class SiloComposition
         {
             silo.Services.AddSingleton(gateway).Configure<EndpointOptions>(gateway.AddTo);
         }
+        else if (peer is null || options.Engine == Engine.Raft)
+        {
+            // An embedding application's ConfigureEndpoints opens no port on these engines.
+            ReplaceListener<NoSiloPort>(silo.Services, isGateway: true);
+        }
 
         if (options.EnableGrainDashboard)
         {
@@ -79,7 +84,7 @@ internal static class SiloComposition
             endpoint.SiloPort = 1;
             endpoint.GatewayPort = 0;
         });
-        ReplaceSiloListener<NoSiloPort>(silo.Services);
+        ReplaceListener<NoSiloPort>(silo.Services, isGateway: false);
     }
 
     // The leader and the location of its grains are known without Orleans, so nothing depends on how soon a silo is declared dead. Late is better than early,
@@ -113,7 +118,7 @@ internal static class SiloComposition
         });
         if (options.Engine == Engine.Raft)
         {
-            ReplaceSiloListener<SharedSiloPort>(silo.Services);
+            ReplaceListener<SharedSiloPort>(silo.Services, isGateway: false);
             silo.Configure<ClusterMembershipOptions>(static membership =>
             {
                 // A member whose silo is declared dead restarts, which takes its vote away for a moment.
@@ -126,15 +131,15 @@ internal static class SiloComposition
     }
 
     // The service keys of Orleans' listeners are internal to it. It registers the listener for silos first, and then the gateway's.
-    private static void ReplaceSiloListener<[DynamicallyAccessedMembers(DynamicallyAccessedMemberTypes.PublicConstructors)] T>(IServiceCollection services)
+    private static void ReplaceListener<[DynamicallyAccessedMembers(DynamicallyAccessedMemberTypes.PublicConstructors)] T>(IServiceCollection services, bool isGateway)
         where T : class, IConnectionListenerFactory
     {
-        if (services.Where(static service => service.IsKeyedService && service.ServiceType == typeof(IConnectionListenerFactory)).ToList() is not [var listener, _])
+        if (services.Where(static service => service.IsKeyedService && service.ServiceType == typeof(IConnectionListenerFactory)).ToList() is not [var silos, var gateway])
         {
             throw new InvalidOperationException("Cannot find Orleans' connection listener to replace it; the silo would open a port.");
         }
 
-        services.Remove(listener);
-        services.AddKeyedSingleton<IConnectionListenerFactory, T>(listener.ServiceKey);
+        var listener = isGateway ? gateway : silos;
+        services[services.IndexOf(listener)] = ServiceDescriptor.KeyedSingleton<IConnectionListenerFactory, T>(listener.ServiceKey);
     }
 }

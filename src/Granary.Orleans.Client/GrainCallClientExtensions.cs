@@ -3,6 +3,7 @@ using Grpc.Core;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.DependencyInjection.Extensions;
 using Microsoft.Extensions.Options;
+using Orleans.Configuration;
 using Orleans.Hosting;
 using Orleans.Serialization;
 
@@ -24,7 +25,12 @@ public static class GrainCallClientExtensions
         builder.Services.Configure<ExceptionSerializationOptions>(
             static exceptions => exceptions.SupportedNamespacePrefixes.UnionWith([typeof(GranaryException).Namespace!, typeof(RpcException).Namespace!]));
         builder.Services.TryAddSingleton<IGranaryClient>(static services => new GranaryClient(
-            new GrainCalls(services.GetRequiredService<IGrainFactory>(), services.GetRequiredService<IOptions<GrainCallClientOptions>>().Value, TimeProvider.System),
+            new GrainCalls(
+                services.GetRequiredService<IGrainFactory>(),
+                services.GetRequiredService<IOptions<GrainCallClientOptions>>().Value,
+                services.GetRequiredService<IOptions<StaticGatewayListProviderOptions>>().Value.Gateways.Count,
+                services.GetRequiredService<IOptions<ClientMessagingOptions>>().Value.MaxMessageBodySize,
+                TimeProvider.System),
             TimeProvider.System));
         return builder;
     }

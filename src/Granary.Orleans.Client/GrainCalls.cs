@@ -11,10 +11,19 @@ using Orleans.Runtime;
 namespace Granary.Orleans.Client;
 
 /// <summary>The client's transport over grain calls.</summary>
-internal sealed class GrainCalls(IGrainFactory grains, GrainCallClientOptions options, TimeProvider time) : DirectCalls(options.CallTimeout, time)
+/// <param name="grains">The Orleans client.</param>
+/// <param name="options">The client's options.</param>
+/// <param name="gateways">The number of gateways.</param>
+/// <param name="maxMessageBytes">The size limit of the Orleans client's messages.</param>
+/// <param name="time">The clock of timeouts.</param>
+internal sealed class GrainCalls(IGrainFactory grains, GrainCallClientOptions options, int gateways, int maxMessageBytes, TimeProvider time)
+    : DirectCalls(options.CallTimeout, time)
 {
     // The number of keys that clients use, which bounds the number of grains on a silo.
     private const int Keys = 64;
+
+    // Consecutive keys may lead to the same gateway.
+    private const int AttemptsPerGateway = 4;
 
     // The client waits this much longer than the server, so that the server records a missed deadline and not a cancellation.
     private static readonly TimeSpan Grace = TimeSpan.FromMilliseconds(250);
@@ -35,21 +44,34 @@ internal sealed class GrainCalls(IGrainFactory grains, GrainCallClientOptions op
     {
         var key = Volatile.Read(ref _key);
         var sent = Wrap(method.Grpc.FullName, request);
+
+        // Orleans does not fail the calls of a lost connection. A retryable attempt therefore leaves half of the time for another gateway.
+        timeout = CanTimeOutEarly(method.Kind) ? timeout / 2 : timeout;
         try
         {
-            var response = await Invoke(token => grains.GetGrain<IUnaryCallGrain>(key).Call(sent, timeout, token), timeout + Grace, cancellationToken).ConfigureAwait(false);
+            var response = await Invoke(token => grains.GetGrain<IUnaryCallGrain>(key).Call(sent, timeout, new Delivery(), token), timeout + Grace, cancellationToken)
+                .ConfigureAwait(false);
             return method.Parser.ParseFrom(response.Messages[0]);
         }
-        catch (RpcException exception) when (exception.StatusCode is StatusCode.Unavailable or StatusCode.DeadlineExceeded)
+        catch (RpcException exception) when (exception.StatusCode is StatusCode.Unavailable or StatusCode.DeadlineExceeded || NeedsAnotherMember(exception))
         {
             Interlocked.CompareExchange(ref _key, (key + 1) % Keys, key);
             throw;
         }
     }
 
+    protected override bool IsRetryable(CallKind kind, RpcException failure, int attempt) =>
+        base.IsRetryable(kind, failure, attempt)
+        || failure.Status.Detail == StoreResponse.Starting.Detail
+        || (failure.StatusCode == StatusCode.DeadlineExceeded && CanTimeOutEarly(kind))
+        || (NeedsAnotherMember(failure) && attempt < gateways * AttemptsPerGateway);
+
+    private bool CanTimeOutEarly(CallKind kind) => gateways > 1 && kind != CallKind.Write;
+
+    private bool NeedsAnotherMember(RpcException failure) => gateways > 1 && (Failures.IsNotLeader(failure) || Failures.IsFromLearner(failure));
+
     private async IAsyncEnumerable<T> Stream<T>(string method, IMessage request, Func<byte[], T> parse, [EnumeratorCancellation] CancellationToken cancellationToken)
     {
-        var sent = Wrap(method, request);
         var key = Guid.NewGuid();
         StoreResponse? response = null;
         try
@@ -58,16 +80,21 @@ internal sealed class GrainCalls(IGrainFactory grains, GrainCallClientOptions op
             {
                 try
                 {
-                    var isOpen = response is not null;
-                    response = await Invoke(token => isOpen ? Grain().Read(token) : Grain().Open(sent, token), IStreamCallGrain.PollTime + CallTimeout, cancellationToken)
-                        .ConfigureAwait(false);
+                    var opening = response is null ? Wrap(method, request) : null;
+                    response = await Invoke(
+                        token => opening is null ? Grain().Read(new Delivery(), token) : Grain().Open(opening, new Delivery(), token),
+                        IStreamCallGrain.PollTime + CallTimeout,
+                        cancellationToken).ConfigureAwait(false);
                 }
                 catch (RpcException exception)
                 {
                     cancellationToken.ThrowIfCancellationRequested();
 
                     // A stream has no deadline. A read without a response means that the gateway is unreachable, so a watch resumes elsewhere.
-                    throw Failures.Exception(exception.StatusCode == StatusCode.DeadlineExceeded ? Unavailable("The gateway does not respond.", exception) : exception, mayHaveHappened: false);
+                    var failure = exception.StatusCode == StatusCode.DeadlineExceeded ? Unavailable("The gateway does not respond.", exception)
+                        : NeedsAnotherMember(exception) ? Unavailable(exception.Status.Detail, exception)
+                        : exception;
+                    throw Failures.Exception(failure, mayHaveHappened: false);
                 }
 
                 foreach (var message in response.Messages)
@@ -95,9 +122,19 @@ internal sealed class GrainCalls(IGrainFactory grains, GrainCallClientOptions op
         }
     }
 
-    private StoreRequest Wrap(string method, IMessage request) => Activity.Current is { IdFormat: ActivityIdFormat.W3C } span
-        ? new StoreRequest(method, request.ToByteArray(), _userName, span.Id, span.TraceStateString)
-        : new StoreRequest(method, request.ToByteArray(), _userName, TraceParent: null, TraceState: null);
+    /// <exception cref="RpcException">The request is too large.</exception>
+    private StoreRequest Wrap(string method, IMessage request)
+    {
+        // Orleans would close the connection, and send the message again on each new one.
+        var (bytes, maxBytes) = (request.CalculateSize(), maxMessageBytes - StoreResponse.EnvelopeBytes);
+        if (bytes > maxBytes)
+        {
+            throw new RpcException(new Status(StatusCode.ResourceExhausted, $"The request has {bytes} bytes, but an Orleans message holds only {maxBytes}. Split the value or the transaction."));
+        }
+
+        var span = Activity.Current is { IdFormat: ActivityIdFormat.W3C } current ? current : null;
+        return new StoreRequest(method, request.ToByteArray(), _userName, span?.Id, span?.TraceStateString);
+    }
 
     /// <exception cref="RpcException">The server or Orleans has reported a failure, or the call has timed out or was canceled.</exception>
     private static async Task<StoreResponse> Invoke(Func<CancellationToken, Task<StoreResponse>> call, TimeSpan timeout, CancellationToken cancellationToken)

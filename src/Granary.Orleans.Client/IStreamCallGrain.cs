@@ -13,11 +13,11 @@ internal interface IStreamCallGrain : IGrainWithGuidKey
 
     /// <summary>Starts the call, and makes the first read.</summary>
     [Alias("open"), ResponseTimeout("24.00:00:00")]
-    Task<StoreResponse> Open(StoreRequest request, CancellationToken cancellationToken);
+    Task<StoreResponse> Open(StoreRequest request, Delivery delivery, CancellationToken cancellationToken);
 
     /// <summary>Returns the next responses.</summary>
     [Alias("read"), ResponseTimeout("24.00:00:00")]
-    Task<StoreResponse> Read(CancellationToken cancellationToken);
+    Task<StoreResponse> Read(Delivery delivery, CancellationToken cancellationToken);
 
     /// <summary>Cancels the call.</summary>
     [Alias("close")]

@@ -10,6 +10,15 @@ namespace Granary.Orleans.Client;
 [GenerateSerializer, Immutable, Alias("granary.response")]
 internal sealed record StoreResponse([property: Id(0)] byte[][] Messages, [property: Id(1)] bool IsLast, [property: Id(2)] int Code, [property: Id(3)] string Detail)
 {
+    /// <summary>The space for the fields that surround a request or a response in an Orleans message.</summary>
+    public const int EnvelopeBytes = 4096;
+
+    /// <summary>The gateway opens with the silo, before the member has caught up. The request has had no effect.</summary>
+    public static readonly Status Starting = new(StatusCode.Unavailable, "The server is starting.");
+
+    /// <summary>The result of a call whose <see cref="Delivery"/> is repeated.</summary>
+    public static readonly Status Repeated = new(StatusCode.Unavailable, "The connection failed while the request was being sent.");
+
     public static StoreResponse Part(byte[][] messages) => new(messages, IsLast: false, (int)StatusCode.OK, "");
 
     public static StoreResponse Last(byte[][] messages) => new(messages, IsLast: true, (int)StatusCode.OK, "");

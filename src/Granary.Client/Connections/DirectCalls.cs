@@ -32,9 +32,6 @@ internal abstract class DirectCalls : ICalls
 
     protected TimeProvider Time { get; }
 
-    /// <summary>Whether a later attempt can reach a server.</summary>
-    protected virtual bool CanRetry => true;
-
     public async Task<TResponse> Ask<TRequest, TResponse>(
         UnaryMethod<TRequest, TResponse> method, TRequest request, CancellationToken cancellationToken, TimeSpan? atMost = null)
         where TRequest : IMessage
@@ -58,7 +55,7 @@ internal abstract class DirectCalls : ICalls
             {
                 cancellationToken.ThrowIfCancellationRequested();
                 mayBeApplied |= Failures.LeavesOpen(exception);
-                if (exception.StatusCode == StatusCode.Unavailable && method.Kind != CallKind.Write && CanRetry && Time.GetElapsedTime(start) + delay < timeout)
+                if (IsRetryable(method.Kind, exception, attempt) && Time.GetElapsedTime(start) + delay < timeout)
                 {
                     await Task.Delay(delay, Time, cancellationToken).ConfigureAwait(false);
                     delay = delay * 2 < MaxRetryDelay ? delay * 2 : MaxRetryDelay;
@@ -80,6 +77,9 @@ internal abstract class DirectCalls : ICalls
     {
         // The host owns the silo or the Orleans client, and calls end with it.
     }
+
+    /// <summary>Whether another attempt is safe and may succeed.</summary>
+    protected virtual bool IsRetryable(CallKind kind, RpcException failure, int attempt) => failure.StatusCode == StatusCode.Unavailable && kind != CallKind.Write;
 
     /// <summary>Makes one attempt of a unary call.</summary>
     /// <exception cref="RpcException">The attempt has failed, has timed out or was canceled.</exception>

@@ -13,6 +13,9 @@ internal static class Failures
     public static bool IsNotLeader(RpcException exception) =>
         exception is { StatusCode: StatusCode.FailedPrecondition, Status.Detail: "etcdserver: not leader" };
 
+    /// <summary>Whether the server is a learner, and does not serve the request. The request had no effect.</summary>
+    public static bool IsFromLearner(RpcException exception) => exception.Status.Detail == "etcdserver: rpc not supported for learner";
+
     /// <summary>Whether the request certainly was not sent, because no connection was established.</summary>
     public static bool IsCertainlyNotSent(RpcException exception) => exception.Status.DebugException switch
     {

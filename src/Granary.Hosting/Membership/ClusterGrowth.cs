@@ -2,6 +2,7 @@ using Granary.Api.Calls;
 using Granary.Api.Services;
 using Granary.Hosting.Configuration;
 using Granary.Hosting.Data;
+using Granary.Hosting.OrleansClients;
 using Granary.Replication.Engines;
 using Grpc.Core;
 using Microsoft.Extensions.Logging.Abstractions;
@@ -24,7 +25,7 @@ internal sealed class ClusterGrowth(ServerOptions options, ServerRestart restart
         try
         {
             var member = EngineChoice.AsRaft(options);
-            PeerEndpoint.Of(member);
+            GatewayPort.Of(member, PeerEndpoint.Of(member));
             PeerEndpoint.MustBeFree(member);
             PeerTls.Of(member, NullLoggerFactory.Instance);
             DataDirectory.RaftIn(options.EffectiveDataDirectory).WriteAddedMember(added);

@@ -48,6 +48,16 @@ internal sealed record GatewayPort(IPEndPoint Listen, IPEndPoint Advertised)
     /// <exception cref="SettingsException">The port is in use, or clients would have no address to connect to.</exception>
     public static GatewayPort? Reserve(ServerOptions options, PeerEndpoint? peer)
     {
+        var gateway = Of(options, peer);
+        return gateway is not null && PeerEndpoint.WhyNotFree(gateway.Listen) is { } reason
+            ? throw new SettingsException($"cannot listen for Orleans clients on {gateway.Listen}: {reason}. Each server needs its own {Flag}")
+            : gateway;
+    }
+
+    /// <summary>Returns the gateway that the settings describe, or null.</summary>
+    /// <exception cref="SettingsException">Clients would have no address to connect to.</exception>
+    public static GatewayPort? Of(ServerOptions options, PeerEndpoint? peer)
+    {
         if (options.ListenOrleansUrl is not { EndPoint: { } listen } url)
         {
             return null;
@@ -62,9 +72,7 @@ internal sealed record GatewayPort(IPEndPoint Listen, IPEndPoint Advertised)
             throw new SettingsException($"{Flag}={url}: clients must connect to {address}, the address of this member's peer URL. Listen on that address, or on 0.0.0.0");
         }
 
-        return PeerEndpoint.WhyNotFree(listen) is { } reason
-            ? throw new SettingsException($"cannot listen for Orleans clients on {listen}: {reason}. Each server needs its own {Flag}")
-            : new GatewayPort(listen, new IPEndPoint(isWildcard ? address : listen.Address, listen.Port));
+        return new GatewayPort(listen, new IPEndPoint(isWildcard ? address : listen.Address, listen.Port));
     }
 
     /// <summary>Opens the gateway when the silo starts.</summary>

@@ -15,7 +15,7 @@ namespace Granary.Hosting.OrleansClients;
 /// reaches a grain without a stream, and gets the same error.
 /// </remarks>
 [PreferLocalPlacement, GrainDirectory(HomeDirectory.OfThisSilo)]
-internal sealed class StreamCallGrain(InClusterAdapter adapter) : Grain, IStreamCallGrain
+internal sealed class StreamCallGrain(InClusterAdapter adapter, IHostApplicationLifetime lifetime) : Grain, IStreamCallGrain
 {
     // A batch ends with the response that reaches this size.
     private const int BatchBytes = 1 << 20;
@@ -25,8 +25,20 @@ internal sealed class StreamCallGrain(InClusterAdapter adapter) : Grain, IStream
     private InClusterStream<byte[]>? _stream;
     private IGrainTimer? _idle;
 
-    public async Task<StoreResponse> Open(StoreRequest request, CancellationToken cancellationToken)
+    // A late cancellation activates a grain too.
+    public override Task OnActivateAsync(CancellationToken cancellationToken)
     {
+        _idle = this.RegisterGrainTimer(Close, IdleTimeout, Timeout.InfiniteTimeSpan);
+        return Task.CompletedTask;
+    }
+
+    public async Task<StoreResponse> Open(StoreRequest request, Delivery delivery, CancellationToken cancellationToken)
+    {
+        if (GatewayCalls.Rejection(delivery, lifetime) is { } rejection)
+        {
+            return End(rejection);
+        }
+
         try
         {
             _stream ??= new InClusterStream<byte[]>(
@@ -37,12 +49,16 @@ internal sealed class StreamCallGrain(InClusterAdapter adapter) : Grain, IStream
             return End(StoreResponse.Failure(exception.Status));
         }
 
-        _idle ??= this.RegisterGrainTimer(Close, IdleTimeout, Timeout.InfiniteTimeSpan);
-        return await Read(cancellationToken);
+        return await Read(delivery, cancellationToken);
     }
 
-    public async Task<StoreResponse> Read(CancellationToken cancellationToken)
+    public async Task<StoreResponse> Read(Delivery delivery, CancellationToken cancellationToken)
     {
+        if (GatewayCalls.Rejection(delivery, lifetime) is { } rejection)
+        {
+            return End(rejection);
+        }
+
         if (_stream is not { Responses: var responses })
         {
             return End(StoreResponse.Failure(new Status(

@@ -14,14 +14,11 @@ namespace Granary.Hosting.OrleansClients;
 
 /// <summary>Passes the unary calls of Orleans clients to the request pipeline. It has no state, and runs on the silo whose gateway received the call.</summary>
 [Reentrant, PreferLocalPlacement, GrainDirectory(HomeDirectory.OfThisSilo)]
-internal sealed class UnaryCallGrain(InClusterAdapter adapter, IOptions<SiloMessagingOptions> messaging) : Grain, IUnaryCallGrain
+internal sealed class UnaryCallGrain(InClusterAdapter adapter, IOptions<SiloMessagingOptions> messaging, IHostApplicationLifetime lifetime) : Grain, IUnaryCallGrain
 {
-    // Space for the fields that surround a response in an Orleans message.
-    private const int EnvelopeBytes = 1024;
-
     // Outside the grain's turns, so that calls run in parallel.
-    public Task<StoreResponse> Call(StoreRequest request, TimeSpan timeout, CancellationToken cancellationToken) =>
-        Task.Run(() => Serve(request, timeout, cancellationToken), CancellationToken.None);
+    public Task<StoreResponse> Call(StoreRequest request, TimeSpan timeout, Delivery delivery, CancellationToken cancellationToken) =>
+        GatewayCalls.Rejection(delivery, lifetime) is { } rejection ? Task.FromResult(rejection) : Task.Run(() => Serve(request, timeout, cancellationToken), CancellationToken.None);
 
     private async Task<StoreResponse> Serve(StoreRequest request, TimeSpan timeout, CancellationToken cancellationToken)
     {
@@ -32,7 +29,7 @@ internal sealed class UnaryCallGrain(InClusterAdapter adapter, IOptions<SiloMess
         {
             using var call = new InClusterCall(request.Method, CallOrigin.Of(request), requiresLeader: false, ends.Token, cancellationToken);
             var response = await adapter.Call(adapter.Parse(request.Method, request.Message), call);
-            var (bytes, maxBytes) = (response.CalculateSize(), messaging.Value.MaxMessageBodySize - EnvelopeBytes);
+            var (bytes, maxBytes) = (response.CalculateSize(), messaging.Value.MaxMessageBodySize - StoreResponse.EnvelopeBytes);
 
             // Unknown, because the request may have been a write that is now committed.
             return bytes <= maxBytes ? StoreResponse.Last([response.ToByteArray()]) : StoreResponse.Failure(new Status(

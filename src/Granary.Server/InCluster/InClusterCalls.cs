@@ -14,7 +14,7 @@ internal sealed class InClusterCalls(InClusterAdapter adapter, InClusterClientOp
 {
     private readonly CallOrigin _origin = CallOrigin.InProcess(options.UserName);
 
-    protected override bool CanRetry => !adapter.IsStopping;
+    protected override bool IsRetryable(CallKind kind, RpcException failure, int attempt) => !adapter.IsStopping && base.IsRetryable(kind, failure, attempt);
 
     // The hub retains the keys, whose arrays belong to the caller.
     public override IAsyncEnumerable<WatchPart> Watch(WatchCreateRequest request, CancellationToken cancellationToken) =>

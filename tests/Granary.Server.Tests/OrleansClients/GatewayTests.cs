@@ -95,7 +95,7 @@ public sealed class GatewayTests : IDisposable
     [Trait(Tier.Name, Tier.Full)]
     [InlineData(ClusterEngine.Raft)]
     [InlineData(ClusterEngine.Postgres)]
-    public async Task Calls_and_a_watch_continue_while_each_member_in_turn_is_killed(ClusterEngine engine)
+    public async Task Calls_and_a_watch_continue_while_each_member_in_turn_leads_is_frozen_and_is_killed(ClusterEngine engine)
     {
         await using var group = await MemberGroup.Start(Product.Granary, engine, 3, Stop);
         var gateways = group.Servers.Select(static _ => new IPEndPoint(IPAddress.Loopback, LoopbackPorts.Take())).ToArray();
@@ -113,6 +113,26 @@ public sealed class GatewayTests : IDisposable
             gateways, clusterId, static client => client.Configure<GatewayOptions>(static list => list.GatewayListRefreshPeriod = TimeSpan.FromSeconds(1)));
         await using var updates = client.Store.WatchAsync(KeyRange.Prefix("key/"), new WatchOptions { StartRevision = 1 }, Stop).GetAsyncEnumerator(Stop);
         await WriteAndWatch("key/first");
+
+        // Only the leader serves this call, whichever gateway the client is using.
+        foreach (var member in await client.Store.Administration.ListMembersAsync(Stop))
+        {
+            await Eventually.Holds(
+                "the leadership has moved",
+                async () => await Record.ExceptionAsync(() => client.Store.Administration.MoveLeaderAsync(member.Id, Stop)) is null,
+                Generous,
+                Stop);
+        }
+
+        // A frozen member keeps its connection, so a read has to time out before it is retried.
+        foreach (var server in group.Servers)
+        {
+            Signals.Send(server.ProcessId, Signals.StandStill);
+            var failure = await Record.ExceptionAsync(() => client.Store.GetStatusAsync(Stop));
+            Signals.Send(server.ProcessId, Signals.Continue);
+            Assert.Null(failure);
+        }
+
         foreach (var server in group.Servers)
         {
             await server.Kill(Stop);

@@ -1,11 +1,15 @@
 using System.Diagnostics;
 using System.Net;
+using System.Net.Sockets;
+using Google.Protobuf;
 using Granary.Client;
 using Granary.Orleans.Client;
+using Granary.Protos;
 using Granary.Testing;
 using Granary.TestSupport;
 using Grpc.Core;
 using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Time.Testing;
 using Orleans.Configuration;
 using Orleans.Runtime;
@@ -143,8 +147,60 @@ public sealed class GrainCallTests
     {
         await using var server = await Start();
         await using var client = await Connect();
-        var response = await client.Grains.GetGrain<IUnaryCallGrain>(0).Call(new StoreRequest("/etcdserverpb.KV/Later", [], null, null, null), Generous, Stop);
+        var response = await client.Grains.GetGrain<IUnaryCallGrain>(0).Call(new StoreRequest("/etcdserverpb.KV/Later", [], null, null, null), Generous, new Delivery(), Stop);
         Assert.Equal(StatusCode.Unimplemented, (StatusCode)response.Code);
+    }
+
+    [Fact]
+    public async Task A_request_that_does_not_fit_into_a_message_is_an_error_and_the_connection_survives()
+    {
+        await using var server = await Start();
+        await using var client = await OrleansClientHost.Connect(
+            [_gateway], "granary", static client => client.Configure<ClientMessagingOptions>(static messaging => messaging.MaxMessageBodySize = 1 << 20));
+        var large = await Assert.ThrowsAsync<GranaryException>(() => client.Store.PutAsync("key", new byte[1 << 20], cancellationToken: Stop));
+        Assert.Equal((StatusCode.ResourceExhausted, false), (large.StatusCode, large.MayHaveHappened));
+        Assert.Equal(2, (await client.Store.PutAsync("key", new byte[1_000_000], cancellationToken: Stop)).Revision);
+    }
+
+    [Fact]
+    public async Task A_call_that_is_sent_twice_is_served_once()
+    {
+        await using var server = await Start();
+        await using var client = await Connect();
+        var put = new StoreRequest("/etcdserverpb.KV/Put", new PutRequest { Key = ByteString.CopyFromUtf8("key") }.ToByteArray(), null, null, null);
+        var (unary, delivery) = (client.Grains.GetGrain<IUnaryCallGrain>(0), new Delivery());
+        Assert.Equal(StatusCode.OK, (StatusCode)(await unary.Call(put, Generous, delivery, Stop)).Code);
+        Assert.Equal(StatusCode.Unavailable, (StatusCode)(await unary.Call(put, Generous, delivery, Stop)).Code);
+        Assert.Equal(1, (await client.Store.GetAsync("key", Stop))?.Version);
+
+        var watch = new WatchRequest { CreateRequest = new WatchCreateRequest { Key = ByteString.CopyFromUtf8("key") } };
+        var stream = client.Grains.GetGrain<IStreamCallGrain>(Guid.NewGuid());
+        Assert.False((await stream.Open(new StoreRequest("/etcdserverpb.Watch/Watch", watch.ToByteArray(), null, null, null), new Delivery(), Stop)).IsLast);
+        Assert.Equal(StatusCode.Unavailable, (StatusCode)(await stream.Read(delivery, Stop)).Code);
+    }
+
+    [Fact]
+    public async Task Calls_are_served_only_after_the_server_has_started()
+    {
+        var held = new HeldStart();
+        var starting = Start(options => options.ConfigureSilo = silo => silo.Services.AddHostedService(_ => held));
+        await held.Arrived.Task.WaitAsync(Generous, Stop);
+        await using var client = await Connect(static options => options.CallTimeout = Generous);
+        var put = client.Store.PutAsync("key", "value", cancellationToken: Stop);
+        var early = await client.Grains.GetGrain<IUnaryCallGrain>(0).Call(new StoreRequest("/etcdserverpb.Maintenance/Status", [], null, null, null), Generous, new Delivery(), Stop);
+        held.Released.SetResult();
+        await using var server = await starting;
+        Assert.Equal(StoreResponse.Starting.Detail, early.Detail);
+        Assert.Equal(2, (await put).Revision);
+    }
+
+    [Fact]
+    public async Task The_endpoints_of_an_embedding_application_open_no_gateway()
+    {
+        await using var server = await GranaryTestServer.StartAsync(
+            new GranaryTestServerOptions { ConfigureSilo = silo => silo.ConfigureEndpoints(IPAddress.Loopback, LoopbackPorts.Take(), _gateway.Port) }, Stop);
+        using var socket = new Socket(SocketType.Stream, ProtocolType.Tcp);
+        Assert.Equal(SocketError.ConnectionRefused, (await Assert.ThrowsAsync<SocketException>(() => socket.ConnectAsync(_gateway, Stop).AsTask())).SocketErrorCode);
     }
 
     private static async Task<bool> HasWatchers(GranaryTestServer server, int count)
@@ -182,5 +238,21 @@ public sealed class GrainCallTests
 
             await context.Invoke();
         }
+    }
+
+    // Holds the host after the silo has started.
+    private sealed class HeldStart : IHostedService
+    {
+        public TaskCompletionSource Arrived { get; } = new(TaskCreationOptions.RunContinuationsAsynchronously);
+
+        public TaskCompletionSource Released { get; } = new(TaskCreationOptions.RunContinuationsAsynchronously);
+
+        public Task StartAsync(CancellationToken cancellationToken)
+        {
+            Arrived.SetResult();
+            return Released.Task.WaitAsync(cancellationToken);
+        }
+
+        public Task StopAsync(CancellationToken cancellationToken) => Task.CompletedTask;
     }
 }
