@@ -10,9 +10,6 @@ internal sealed record ApiOptions
 
     public required IReadOnlyList<string> AdvertiseClientUrls { get; init; }
 
-    /// <summary>Replaces port 0 in an advertised client URL with the port that the system chose.</summary>
-    public Func<string, string> WithBoundPort { get; init; } = static url => url;
-
     /// <summary>The timeout for a call to the leader; null if this server has its own log.</summary>
     public required TimeSpan? WriteTimeout { get; init; }
 

@@ -14,7 +14,7 @@ namespace Granary.Api;
 /// <summary>Registers the request pipeline and the services behind it.</summary>
 internal static class ApiRegistration
 {
-    /// <summary>The host also registers the storage, the grains, the backup, <see cref="ITokens"/>, a single server's <see cref="IClusterGrowth"/> and, if it is enabled, the <see cref="AuditLog"/>.</summary>
+    /// <summary>The host also registers the storage, the grains, the backup, <see cref="ITokens"/>, a single server's <see cref="IClusterGrowth"/> and <see cref="IBoundPorts"/> and, if it is enabled, the <see cref="AuditLog"/>.</summary>
     public static void AddGranaryApi(this IServiceCollection services, ApiOptions options)
     {
         services.AddSingleton(options);

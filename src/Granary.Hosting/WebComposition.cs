@@ -75,6 +75,7 @@ internal static class WebComposition
         builder.Services.AddSingleton(options);
         var bound = new BoundUrls();
         builder.Services.AddSingleton(bound);
+        builder.Services.AddSingleton<IBoundPorts>(bound);
         builder.Services.AddSingleton<TrafficCounter>();
         builder.Services.AddSingleton(new ConnectionBound(options.MaxConnections, ConnectionBound.MaxSilentConnections));
         if (isProgram)
@@ -92,7 +93,7 @@ internal static class WebComposition
         builder.Services.AddSingleton<HealthEndpoints>();
         builder.Services.AddSingleton<GatewayEndpoint>();
         builder.Services.AddSingleton<PlainKeysEndpoint>();
-        builder.Services.AddGranaryApi(options.Api with { WithBoundPort = bound.WithBoundPort });
+        builder.Services.AddGranaryApi(options.Api);
         GrpcEndpoint.Register(builder.Services, options);
         builder.Services.AddGranaryTracing(options.Tracing);
         return builder;

@@ -10,7 +10,7 @@ using Granary.Storage.Replicas;
 namespace Granary.Api.Services;
 
 /// <summary>The membership of a server with its own log. It cannot be removed, and it becomes a member of a Raft cluster when another member is added.</summary>
-internal sealed class SoleMember(Replica replica, ICommitLog log, LocalMember member, IClusterGrowth growth, ApiOptions options) : IMembers
+internal sealed class SoleMember(Replica replica, ICommitLog log, LocalMember member, IClusterGrowth growth, IBoundPorts ports, ApiOptions options) : IMembers
 {
     private readonly Lock _gate = new();
     private volatile Member? _added;
@@ -21,7 +21,7 @@ internal sealed class SoleMember(Replica replica, ICommitLog log, LocalMember me
 
     public Task<IReadOnlyList<Member>> List(bool mustBeCurrent)
     {
-        var self = new Member { ID = member.Id, Name = options.Name, PeerURLs = { PeerUrls }, ClientURLs = { options.AdvertiseClientUrls.Select(options.WithBoundPort) } };
+        var self = new Member { ID = member.Id, Name = options.Name, PeerURLs = { PeerUrls }, ClientURLs = { options.AdvertiseClientUrls.Select(ports.WithBoundPort) } };
         return Task.FromResult<IReadOnlyList<Member>>(_added is { } added ? [.. new[] { self, added }.OrderBy(static one => one.ID)] : [self]);
     }
 

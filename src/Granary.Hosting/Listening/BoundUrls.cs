@@ -1,10 +1,11 @@
+using Granary.Api.Services;
 using Granary.Hosting.Configuration;
 using Microsoft.AspNetCore.Server.Kestrel.Core;
 
 namespace Granary.Hosting.Listening;
 
 /// <summary>The URLs that the server listens on. Once it has started, they have the ports that the system chose for port 0.</summary>
-internal sealed class BoundUrls
+internal sealed class BoundUrls : IBoundPorts
 {
     private readonly List<(ListenUrl Url, ListenerPurpose Purpose, ListenOptions Listener)> _listeners = [];
 
@@ -19,7 +20,6 @@ internal sealed class BoundUrls
 
     public void Add(ListenUrl url, ListenerPurpose purpose, ListenOptions listener) => _listeners.Add((url, purpose, listener));
 
-    /// <summary>Returns the bound form of a listen URL with port 0, and any other URL unchanged.</summary>
     public string WithBoundPort(string url) =>
         _listeners.Where(entry => entry.Url.Text == url).Select(static entry => Resolved(entry.Url, entry.Listener).Text).FirstOrDefault(url);
 
