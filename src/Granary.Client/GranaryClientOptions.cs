@@ -6,7 +6,7 @@ namespace Granary.Client;
 /// <summary>The endpoints, credentials and timeouts of a client.</summary>
 public sealed class GranaryClientOptions
 {
-    // The longest delay that timers accept.
+    // About 24 days. Timers accept twice that, which leaves a margin for transports that add to the timeout.
     private static readonly TimeSpan MaxTimeout = TimeSpan.FromMilliseconds(int.MaxValue);
 
     /// <summary>
@@ -85,9 +85,16 @@ public sealed class GranaryClientOptions
             throw new ArgumentException($"{nameof(UserName)} and {nameof(Password)} must be set together, but one of them is missing.");
         }
 
-        if (CallTimeout <= TimeSpan.Zero || CallTimeout > MaxTimeout)
+        ValidateCallTimeout(CallTimeout);
+    }
+
+    /// <summary>Checks the call timeout of any transport.</summary>
+    /// <exception cref="ArgumentException">The timeout is out of range.</exception>
+    internal static void ValidateCallTimeout(TimeSpan timeout)
+    {
+        if (timeout <= TimeSpan.Zero || timeout > MaxTimeout)
         {
-            throw new ArgumentException($"{nameof(CallTimeout)} is {CallTimeout}: it must be greater than zero and at most {MaxTimeout}.");
+            throw new ArgumentException($"{nameof(CallTimeout)} is {timeout}: it must be greater than zero and at most {MaxTimeout}.");
         }
     }
 }

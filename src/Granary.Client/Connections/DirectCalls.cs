@@ -14,23 +14,16 @@ internal abstract class DirectCalls : ICalls
     private static readonly TimeSpan FirstRetryDelay = TimeSpan.FromMilliseconds(10);
     private static readonly TimeSpan MaxRetryDelay = TimeSpan.FromMilliseconds(500);
 
-    // About 24 days. Timers accept twice that, which leaves a margin for transports that add to the timeout.
-    private static readonly TimeSpan LongestTimeout = TimeSpan.FromMilliseconds(int.MaxValue);
+    private readonly TimeProvider _time;
 
     /// <exception cref="ArgumentException">The timeout is out of range.</exception>
     protected DirectCalls(TimeSpan callTimeout, TimeProvider time)
     {
-        if (callTimeout <= TimeSpan.Zero || callTimeout > LongestTimeout)
-        {
-            throw new ArgumentException($"{nameof(CallTimeout)} is {callTimeout}: it must be greater than zero and at most {LongestTimeout}.");
-        }
-
-        (CallTimeout, Time) = (callTimeout, time);
+        GranaryClientOptions.ValidateCallTimeout(callTimeout);
+        (CallTimeout, _time) = (callTimeout, time);
     }
 
     protected TimeSpan CallTimeout { get; }
-
-    protected TimeProvider Time { get; }
 
     public async Task<TResponse> Ask<TRequest, TResponse>(
         UnaryMethod<TRequest, TResponse> method, TRequest request, CancellationToken cancellationToken, TimeSpan? atMost = null)
@@ -38,7 +31,7 @@ internal abstract class DirectCalls : ICalls
         where TResponse : class, IMessage<TResponse>
     {
         using var activity = Telemetry.Source.StartActivity(method.Name, ActivityKind.Client);
-        var start = Time.GetTimestamp();
+        var start = _time.GetTimestamp();
         var timeout = atMost < CallTimeout ? atMost.Value : CallTimeout;
         var delay = FirstRetryDelay;
         var mayBeApplied = false;
@@ -46,24 +39,24 @@ internal abstract class DirectCalls : ICalls
         {
             try
             {
-                var remaining = TimeSpan.FromTicks(Math.Max(0, (timeout - Time.GetElapsedTime(start)).Ticks));
+                var remaining = TimeSpan.FromTicks(Math.Max(0, (timeout - _time.GetElapsedTime(start)).Ticks));
                 var response = await Attempt(method, request, remaining, cancellationToken).ConfigureAwait(false);
-                Telemetry.Called(method.Name, Time.GetElapsedTime(start), attempt, StatusCode.OK);
+                Telemetry.Called(method.Name, _time.GetElapsedTime(start), attempt, StatusCode.OK);
                 return response;
             }
             catch (RpcException exception)
             {
                 cancellationToken.ThrowIfCancellationRequested();
                 mayBeApplied |= Failures.LeavesOpen(exception);
-                if (IsRetryable(method.Kind, exception, attempt) && Time.GetElapsedTime(start) + delay < timeout)
+                if (IsRetryable(method.Kind, exception, attempt) && _time.GetElapsedTime(start) + delay < timeout)
                 {
-                    await Task.Delay(delay, Time, cancellationToken).ConfigureAwait(false);
+                    await Task.Delay(delay, _time, cancellationToken).ConfigureAwait(false);
                     delay = delay * 2 < MaxRetryDelay ? delay * 2 : MaxRetryDelay;
                     continue;
                 }
 
                 activity?.SetStatus(ActivityStatusCode.Error, exception.Status.Detail);
-                Telemetry.Called(method.Name, Time.GetElapsedTime(start), attempt, exception.StatusCode);
+                Telemetry.Called(method.Name, _time.GetElapsedTime(start), attempt, exception.StatusCode);
                 throw Failures.Exception(exception, mayHaveHappened: method.Kind != CallKind.Read && mayBeApplied);
             }
         }
