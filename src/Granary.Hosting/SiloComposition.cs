@@ -1,17 +1,16 @@
 using System.Diagnostics.CodeAnalysis;
 using System.Net;
-using Granary.Client;
 using Granary.Grains.Hosting;
 using Granary.Grains.KeyRanges;
 using Granary.Hosting.Configuration;
 using Granary.Hosting.InCluster;
 using Granary.Hosting.Membership;
 using Granary.Hosting.OrleansClients;
+using Granary.Orleans;
 using Granary.WebConsole.GrainDashboard;
 using Microsoft.AspNetCore.Connections;
 using Orleans.Configuration;
 using Orleans.Runtime;
-using Orleans.Serialization;
 
 namespace Granary.Hosting;
 
@@ -58,8 +57,7 @@ internal static class SiloComposition
         silo.LeaveOutGrainsOfNoDashboard();
 
         // Grains of an embedding application may let the client's exceptions reach their callers.
-        silo.Configure<ExceptionSerializationOptions>(
-            static exceptions => exceptions.SupportedNamespacePrefixes.UnionWith([typeof(GranaryException).Namespace!, typeof(Grpc.Core.RpcException).Namespace!]));
+        silo.Services.AllowClientExceptions();
 
         // Calls last as long as their client waits: compactions and long scans take their time.
         silo.Configure<SiloMessagingOptions>(messaging =>

@@ -1,11 +1,9 @@
 using Granary.Client;
-using Grpc.Core;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.DependencyInjection.Extensions;
 using Microsoft.Extensions.Options;
 using Orleans.Configuration;
 using Orleans.Hosting;
-using Orleans.Serialization;
 
 namespace Granary.Orleans.Client;
 
@@ -22,8 +20,7 @@ public static class GrainCallClientExtensions
         builder.Services.Configure(configure ?? (static _ => { }));
 
         // Grains of the embedding application may let the client's exceptions reach their callers.
-        builder.Services.Configure<ExceptionSerializationOptions>(
-            static exceptions => exceptions.SupportedNamespacePrefixes.UnionWith([typeof(GranaryException).Namespace!, typeof(RpcException).Namespace!]));
+        builder.Services.AllowClientExceptions();
         builder.Services.TryAddSingleton<IGranaryClient>(static services => new GranaryClient(
             new GrainCalls(
                 services.GetRequiredService<IGrainFactory>(),
