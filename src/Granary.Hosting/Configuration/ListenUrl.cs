@@ -13,6 +13,9 @@ internal sealed record ListenUrl(string Text, IPEndPoint? EndPoint, string? Sock
 {
     public static readonly ListenUrl Default = Parse("http://localhost:2379");
 
+    /// <summary>Whether the address stands for all of the machine's addresses, so that it cannot be advertised.</summary>
+    public bool IsWildcard => EndPoint?.Address is { } address && (address.Equals(IPAddress.Any) || address.Equals(IPAddress.IPv6Any));
+
     /// <exception cref="FormatException">The text is not a valid listen URL.</exception>
     public static ListenUrl Parse(string text)
     {

@@ -1,4 +1,3 @@
-using System.Net;
 using Granary.Api;
 using Granary.Api.Identity;
 using Granary.Backup;
@@ -94,7 +93,7 @@ internal sealed record ServerOptions
 
     /// <summary>The URLs at which other members reach this one. The default is the listen URLs that have a specific address.</summary>
     public IReadOnlyList<string> AdvertisedPeerUrls => InitialAdvertisePeerUrls
-        ?? [.. ListenPeerUrls.Where(static url => url.EndPoint is { } endpoint && !endpoint.Address.Equals(IPAddress.Any) && !endpoint.Address.Equals(IPAddress.IPv6Any)).Select(static url => url.Text)];
+        ?? [.. ListenPeerUrls.Where(static url => url is { EndPoint: not null, IsWildcard: false }).Select(static url => url.Text)];
 
     /// <summary>The maximum size of a write request, in bytes.</summary>
     public int MaxRequestBytes { get; init; } = 1536 << 10;

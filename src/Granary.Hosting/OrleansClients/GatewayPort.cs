@@ -63,16 +63,15 @@ internal sealed record GatewayPort(IPEndPoint Listen, IPEndPoint Advertised)
             return null;
         }
 
-        var isWildcard = listen.Address.Equals(IPAddress.Any) || listen.Address.Equals(IPAddress.IPv6Any);
         var address = peer?.Advertised.Address
-            ?? (!isWildcard ? listen.Address : options.InitialAdvertisePeerUrls is not null ? PeerEndpoint.Of(options).Advertised.Address : null)
+            ?? (!url.IsWildcard ? listen.Address : options.InitialAdvertisePeerUrls is not null ? PeerEndpoint.Of(options).Advertised.Address : null)
             ?? throw new SettingsException($"{Flag}={url} is not an address that clients can connect to: name one, or give the host in --initial-advertise-peer-urls");
-        if (!isWildcard && !IPAddress.IsLoopback(listen.Address) && !listen.Address.Equals(address))
+        if (!url.IsWildcard && !IPAddress.IsLoopback(listen.Address) && !listen.Address.Equals(address))
         {
             throw new SettingsException($"{Flag}={url}: clients must connect to {address}, the address of this member's peer URL. Listen on that address, or on 0.0.0.0");
         }
 
-        return new GatewayPort(listen, new IPEndPoint(isWildcard ? address : listen.Address, listen.Port));
+        return new GatewayPort(listen, new IPEndPoint(url.IsWildcard ? address : listen.Address, listen.Port));
     }
 
     /// <summary>Opens the gateway when the silo starts.</summary>
