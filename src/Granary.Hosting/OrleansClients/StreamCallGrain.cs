@@ -49,16 +49,22 @@ internal sealed class StreamCallGrain(InClusterAdapter adapter, IHostApplication
             return End(StoreResponse.Failure(exception.Status));
         }
 
-        return await Read(delivery, cancellationToken);
+        return await NextBatch(cancellationToken);
     }
 
-    public async Task<StoreResponse> Read(Delivery delivery, CancellationToken cancellationToken)
-    {
-        if (GatewayCalls.Rejection(delivery, lifetime) is { } rejection)
-        {
-            return End(rejection);
-        }
+    public Task<StoreResponse> Read(Delivery delivery, CancellationToken cancellationToken) =>
+        GatewayCalls.Rejection(delivery, lifetime) is { } rejection ? Task.FromResult(End(rejection)) : NextBatch(cancellationToken);
 
+    public Task Close()
+    {
+        DeactivateOnIdle();
+        return Task.CompletedTask;
+    }
+
+    public override Task OnDeactivateAsync(DeactivationReason reason, CancellationToken cancellationToken) => _stream?.DisposeAsync().AsTask() ?? Task.CompletedTask;
+
+    private async Task<StoreResponse> NextBatch(CancellationToken cancellationToken)
+    {
         if (_stream is not { Responses: var responses })
         {
             return End(StoreResponse.Failure(new Status(
@@ -92,14 +98,6 @@ internal sealed class StreamCallGrain(InClusterAdapter adapter, IHostApplication
 
         return StoreResponse.Part([.. batch]);
     }
-
-    public Task Close()
-    {
-        DeactivateOnIdle();
-        return Task.CompletedTask;
-    }
-
-    public override Task OnDeactivateAsync(DeactivationReason reason, CancellationToken cancellationToken) => _stream?.DisposeAsync().AsTask() ?? Task.CompletedTask;
 
     private StoreResponse End(StoreResponse last)
     {
