@@ -8,6 +8,7 @@ internal sealed class ExampleProject : IDisposable
     private static readonly string SharedPackages = Path.Combine(Environment.GetFolderPath(Environment.SpecialFolder.UserProfile), ".nuget", "packages");
 
     private readonly string _framework;
+    private readonly string _readme;
 
     /// <param name="feed">The source of Granary's packages.</param>
     /// <param name="framework">The target framework.</param>
@@ -25,7 +26,7 @@ internal sealed class ExampleProject : IDisposable
             </configuration>
             """);
         Write("example.csproj", $"""
-            <Project Sdk="Microsoft.NET.Sdk">
+            <Project Sdk="{SdkFor(packages[0])}">
               <PropertyGroup>
                 <OutputType>Exe</OutputType>
                 <TargetFramework>{framework}</TargetFramework>
@@ -33,17 +34,32 @@ internal sealed class ExampleProject : IDisposable
                 <ImplicitUsings>enable</ImplicitUsings>
                 <TreatWarningsAsErrors>true</TreatWarningsAsErrors>
                 <NuGetAudit>false</NuGetAudit>
+                <!-- Aspire's SDK recommends its CLI, which the examples do not need. -->
+                <NoWarn>$(NoWarn);ASPIRE010</NoWarn>
               </PropertyGroup>
               <ItemGroup>{string.Concat(packages.Select(static package => $"""<PackageReference Include="{package}" Version="{VersionOf(package)}" />"""))}</ItemGroup>
             </Project>
             """);
-        var readme = File.ReadAllText(Path.Combine(Repository.Root, "src", packages[0], "README.md"));
-        Write("example.cs", readme.Split("```csharp")[1].Split("```")[0]
+        _readme = File.ReadAllText(Path.Combine(Repository.Root, "src", packages[0], "README.md"));
+        Write("example.cs", CodeBlock("csharp")
             .Replace("\"http://localhost:2379\"", "args[0]", StringComparison.Ordinal)
             .Replace("\"127.0.0.1:30000\"", "args[0]", StringComparison.Ordinal));
     }
 
     public string Folder { get; } = Directory.CreateTempSubdirectory("granary-package-").FullName;
+
+    /// <summary>Returns a code block of the README, counting those of one language from 0.</summary>
+    public string CodeBlock(string language, int index = 0) => _readme.Split($"```{language}")[index + 1].Split("```")[0];
+
+    public void Write(string file, string text) => File.WriteAllText(Path.Combine(Folder, file), text);
+
+    /// <summary>Replaces a part of the program, which must contain it.</summary>
+    public void Edit(string part, string replacement)
+    {
+        var program = File.ReadAllText(Path.Combine(Folder, "example.cs"));
+        Assert.Contains(part, program, StringComparison.Ordinal);
+        Write("example.cs", program.Replace(part, replacement, StringComparison.Ordinal));
+    }
 
     /// <summary>Builds the program for the installed runtime, and returns its path.</summary>
     public async Task<string> Build()
@@ -66,9 +82,14 @@ internal sealed class ExampleProject : IDisposable
 
     public void Dispose() => Directory.Delete(Folder, recursive: true);
 
+    private static string SdkFor(string package) => package switch
+    {
+        "Granary.Aspire" => "Microsoft.NET.Sdk.Web",
+        "Granary.Aspire.Hosting" => $"Aspire.AppHost.Sdk/{VersionOf("Aspire.Hosting")}",
+        _ => "Microsoft.NET.Sdk",
+    };
+
     private static string VersionOf(string package) => package.StartsWith("Granary.", StringComparison.Ordinal) ? PackageFeed.Version
         : XDocument.Load(Path.Combine(Repository.Root, "Directory.Packages.props")).Descendants("PackageVersion")
             .Single(pin => pin.Attribute("Include")!.Value == package).Attribute("Version")!.Value;
-
-    private void Write(string file, string text) => File.WriteAllText(Path.Combine(Folder, file), text);
 }

@@ -2,7 +2,7 @@ using System.IO.Compression;
 
 namespace Granary.Client.Tests.Packages;
 
-/// <summary>Uses the packages as a new user would, by running the first example of each README as a program.</summary>
+/// <summary>Uses the packages as a new user would, by running examples from their READMEs outside the repository.</summary>
 [Trait(Tier.Name, Tier.Full)]
 public sealed class PackageTests(PackageFeed feed) : IClassFixture<PackageFeed>
 {
@@ -75,36 +75,119 @@ public sealed class PackageTests(PackageFeed feed) : IClassFixture<PackageFeed>
         using var orleansClient = new ExampleProject(feed, "net10.0", "Granary.Orleans.Client", "Microsoft.Orleans.Client");
         var (program, clientProgram) = (await project.Build(), await orleansClient.Build());
         var (address, gateway) = ($"http://127.0.0.1:{LoopbackPorts.Take()}", $"127.0.0.1:{LoopbackPorts.Take()}");
-        using var example = Tool.Start(
+        using var example = new RunningExample(
             program, [$"--data-dir={project.Folder}/data", $"--listen-client-urls={address}", $"--advertise-client-urls={address}", $"--listen-orleans-url=http://{gateway}"]);
-        try
-        {
-            // The first call waits for the program to start. It is not precompiled, and other suites run concurrently.
-            await using var client = new GranaryClient(new GranaryClientOptions { Endpoints = { address }, CallTimeout = TimeSpan.FromMinutes(2) });
-            var put = client.PutAsync("names/ann", "", cancellationToken: Stop);
-            if (await Task.WhenAny(put, example.WaitForExitAsync(Stop)) != put)
+        await using var client = new GranaryClient(new GranaryClientOptions { Endpoints = { address }, CallTimeout = RunningExample.StartTimeout });
+        await example.RunUntil(client.PutAsync("names/ann", "", cancellationToken: Stop));
+        Assert.Contains("an Orleans client", (await PackageFeed.Run(orleansClient.Folder, clientProgram, gateway)).Split('\n'));
+        await Eventually.Holds(
+            "both names are greeted",
+            async () => (await client.RangeAsync(KeyRange.Prefix("greetings/"), cancellationToken: Stop)).KeyValues
+                .Select(static greeting => greeting.Value.ToString()).SequenceEqual(["Hello ann!", "Hello bob!"]),
+            TimeSpan.FromSeconds(60),
+            Stop);
+        await example.Terminate();
+    }
+
+    [Fact]
+    public async Task The_TLS_example_of_the_Orleans_client_connects_only_if_the_system_trusts_the_CA()
+    {
+        using var project = new ExampleProject(feed, "net10.0", "Granary.Orleans.Client", "Microsoft.Orleans.Client", "Microsoft.Orleans.Connections.Security");
+        var authority = new Authority(project.Folder, "peers");
+        var (member, application) = (authority.Issue("member"), authority.Issue("application"));
+        project.Write("usings.cs", "global using System.Security.Cryptography.X509Certificates;");
+        project.Edit("using var host", $"builder.UseOrleansClient(client => {{ {project.CodeBlock("csharp", 1)} }});\nusing var host");
+        project.Edit("\"app.pem\", \"app-key.pem\"", "args[1], args[2]");
+
+        // By default, an Orleans client retries its first connection for a long time.
+        project.Edit(".AddGranaryClient()", ".AddGranaryClient().UseConnectionRetryFilter((_, _) => Task.FromResult(false))");
+        var program = await project.Build();
+        var gateway = $"127.0.0.1:{LoopbackPorts.Take()}";
+        await using var server = await Server.Start(
+            Product.Granary,
+            Stop,
+            $"--listen-orleans-url=https://{gateway}",
+            $"--peer-cert-file={member.CertificateFile}",
+            $"--peer-key-file={member.KeyFile}",
+            $"--peer-trusted-ca-file={authority.CertificateFile}");
+        string[] arguments = [gateway, application.CertificateFile, application.KeyFile];
+
+        var trusting = await Tool.End(Tool.Start(program, arguments, ("SSL_CERT_FILE", authority.CertificateFile)), Stop);
+        Assert.True(trusting.ExitCode == 0, trusting.All);
+        Assert.Contains("an Orleans client", trusting.Output.Split('\n'));
+
+        var distrusting = await Tool.End(Tool.Start(program, arguments), Stop);
+        Assert.NotEqual(0, distrusting.ExitCode);
+        Assert.True(distrusting.All.Contains("The remote certificate was rejected", StringComparison.Ordinal), distrusting.All);
+    }
+
+    [Fact]
+    public async Task The_configuration_example_of_the_Orleans_providers_selects_all_four()
+    {
+        using var project = new ExampleProject(feed, "net10.0", "Granary.Orleans", "Microsoft.Orleans.Server");
+        await using var server = await Server.Start(Product.Granary, Stop);
+        project.Write("appsettings.json", project.CodeBlock("json").Replace("http://localhost:2379", server.Address, StringComparison.Ordinal));
+        project.Write("example.cs", """
+            using Microsoft.Extensions.DependencyInjection;
+            using Microsoft.Extensions.Hosting;
+
+            using var host = Host.CreateApplicationBuilder(args).UseOrleans().Build();
+            await host.StartAsync();
+            await host.Services.GetRequiredService<IGrainFactory>().GetGrain<IVisitGrain>("first").Visit();
+            await host.WaitForShutdownAsync();
+
+            public interface IVisitGrain : IGrainWithStringKey
             {
-                Assert.Fail($"The example has ended: {await example.StandardError.ReadToEndAsync(Stop)}");
+                Task Visit();
             }
 
-            await put;
-            Assert.Contains("an Orleans client", (await PackageFeed.Run(orleansClient.Folder, clientProgram, gateway)).Split('\n'));
-            await Eventually.Holds(
-                "both names are greeted",
-                async () => (await client.RangeAsync(KeyRange.Prefix("greetings/"), cancellationToken: Stop)).KeyValues
-                    .Select(static greeting => greeting.Value.ToString()).SequenceEqual(["Hello ann!", "Hello bob!"]),
-                TimeSpan.FromSeconds(60),
-                Stop);
-            Signals.Send(example, Signals.Terminate);
-            await example.WaitForExitAsync(Stop);
-            Assert.Equal(0, example.ExitCode);
-        }
-        finally
-        {
-            if (!example.HasExited)
+            public sealed class VisitGrain : Grain<int>, IVisitGrain, IRemindable
             {
-                example.Kill();
+                public async Task Visit()
+                {
+                    State++;
+                    await WriteStateAsync();
+                    await this.RegisterOrUpdateReminder("daily", TimeSpan.FromDays(1), TimeSpan.FromDays(1));
+                }
+
+                public Task ReceiveReminder(string reminderName, TickStatus status) => Task.CompletedTask;
             }
-        }
+            """);
+        using var silo = new RunningExample(
+            await project.Build(),
+            [$"--contentRoot={project.Folder}", "--Orleans:Endpoints:AdvertisedIPAddress=127.0.0.1", $"--Orleans:Endpoints:SiloPort={LoopbackPorts.Take()}", "--Orleans:Endpoints:GatewayPort=0"]);
+        await using var client = new GranaryClient(server.Address);
+        await silo.RunUntil(Eventually.Holds(
+            "every provider has written a key",
+            async () => (await client.RangeAsync(KeyRange.Prefix("orleans/"), cancellationToken: Stop)).KeyValues
+                .Select(static entry => entry.Key.ToString().Split('/')[2]).ToHashSet().IsSupersetOf(["membership", "storage", "reminders", "directory"]),
+            RunningExample.StartTimeout,
+            Stop));
+        await silo.Terminate();
+    }
+
+    [Fact]
+    public async Task The_example_of_the_Aspire_app_host_runs_a_server_for_the_example_of_the_Aspire_client()
+    {
+        using var appHostProject = new ExampleProject(feed, "net10.0", "Granary.Aspire.Hosting");
+        using var serviceProject = new ExampleProject(feed, "net10.0", "Granary.Aspire");
+        var port = LoopbackPorts.Take();
+        appHostProject.Edit("AddGranary(\"store\")", $"AddGranary(\"store\", port: {port})");
+        var (appHostProgram, serviceProgram) = (await appHostProject.Build(), await serviceProject.Build());
+        var (store, url) = ($"http://127.0.0.1:{port}", $"http://127.0.0.1:{LoopbackPorts.Take()}");
+
+        var path = $"{Path.GetDirectoryName(GranaryProgram.UnderTest)}{Path.PathSeparator}{Environment.GetEnvironmentVariable("PATH")}";
+        using var appHost = new RunningExample(appHostProgram, AppHostSettings.Isolated(), ("PATH", path));
+        using var service = new RunningExample(serviceProgram, [$"--urls={url}", $"--ConnectionStrings:store={store}"]);
+        using var http = new HttpClient { BaseAddress = new Uri(url) };
+        await appHost.RunUntil(service.RunUntil(Eventually.Holds(
+            "the service is healthy", async () => await Record.ExceptionAsync(() => http.GetStringAsync("/health", Stop)) is null, RunningExample.StartTimeout, Stop)));
+
+        await using var client = new GranaryClient(store);
+        await client.PutAsync("config/color", "blue", cancellationToken: Stop);
+        Assert.Equal("blue", await http.GetStringAsync("/color", Stop));
+        Assert.NotEmpty(Directory.GetFileSystemEntries(Path.Combine(appHostProject.Folder, "store.granary")));
+        await service.Terminate();
+        await appHost.Terminate();
     }
 }

@@ -1,7 +1,7 @@
-namespace Granary.Aspire.Tests;
+namespace Granary.TestSupport;
 
-/// <summary>The arguments of every app host in the tests.</summary>
-internal static class AppHostSettings
+/// <summary>The arguments of every Aspire app host in the tests.</summary>
+public static class AppHostSettings
 {
     /// <summary>Keeps an app host on loopback, on ports of its own, without usage telemetry or a check for updates.</summary>
     public static string[] Isolated() =>
