@@ -61,6 +61,19 @@ public sealed class TestServerTests
     }
 
     [Fact]
+    public async Task A_server_with_an_open_watch_stops_while_the_clock_of_the_application_is_frozen()
+    {
+        var frozen = new FakeTimeProvider(DateTimeOffset.UtcNow);
+        var server = await GranaryTestServer.StartAsync(new() { ConfigureSilo = silo => silo.Services.AddSingleton<TimeProvider>(frozen) }, Stop);
+        using var http = new HttpClient();
+        using var watch = await http.GetAsync(new Uri($"{server.Endpoint}/kv/key?watch"), HttpCompletionOption.ResponseHeadersRead, Stop);
+        watch.EnsureSuccessStatusCode();
+
+        await server.DisposeAsync().AsTask().WaitAsync(TimeSpan.FromSeconds(60), Stop);
+        await Assert.ThrowsAsync<HttpRequestException>(() => http.GetAsync(new Uri($"{server.Endpoint}/health"), Stop));
+    }
+
+    [Fact]
     public async Task Settings_and_grains_are_added_and_a_wrong_setting_is_named()
     {
         await using var server = await GranaryTestServer.StartAsync(new() { Settings = { ["max-txn-ops"] = "1" }, ConfigureSilo = static silo => silo.AddGranaryClient() }, Stop);

@@ -4,7 +4,8 @@ namespace Granary.Api.Calls;
 /// Tracks long-running calls: watches, keep-alives and lock waits. At shutdown they are ended first, while their connections are still open,
 /// so that each client receives the reason.
 /// </summary>
-internal sealed class LongRunningCalls(TimeProvider time) : IDisposable
+/// <remarks>The waits use the system clock. The services' <see cref="TimeProvider"/> may be an application's fake clock, which would block the shutdown.</remarks>
+internal sealed class LongRunningCalls : IDisposable
 {
     // Limits the wait for clients that do not read their responses.
     private static readonly TimeSpan WaitTimeout = TimeSpan.FromSeconds(2);
@@ -46,12 +47,12 @@ internal sealed class LongRunningCalls(TimeProvider time) : IDisposable
         HasEndedAny = before > 0 || remaining > 0;
         if (remaining > 0)
         {
-            await _none.Task.WaitAsync(WaitTimeout, time).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await _none.Task.WaitAsync(WaitTimeout).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
 
         if (HasEndedAny)
         {
-            await Task.Delay(WriteTime, time);
+            await Task.Delay(WriteTime);
         }
     }
 
