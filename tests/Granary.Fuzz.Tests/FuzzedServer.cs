@@ -1,4 +1,5 @@
 using Google.Protobuf;
+using Granary.Protos.Admin;
 using Grpc.Core;
 using Grpc.Net.Client;
 
@@ -44,6 +45,7 @@ public sealed class FuzzedServer : IAsyncLifetime
             await Disarm(maintenance, alarm);
         }
 
+        await RemoveQuotas();
         var kv = new KV.KVClient(Channel);
         var value = ByteString.CopyFromUtf8($"{++_asked}");
         var put = await kv.PutAsync(new PutRequest { Key = Key, Value = value }, Options());
@@ -56,6 +58,17 @@ public sealed class FuzzedServer : IAsyncLifetime
     }
 
     private static CallOptions Options() => new(deadline: DateTime.UtcNow + Deadline, cancellationToken: Stop);
+
+    // A fuzzed call may have set a quota that covers the key of the check.
+    private async Task RemoveQuotas()
+    {
+        var admin = new KeyspaceAdmin.KeyspaceAdminClient(Channel);
+        var list = await admin.LimitListAsync(new LimitListRequest(), Options());
+        foreach (var limit in list.Limits.Select(static status => status.Limit).Where(static limit => limit.HasPrefix))
+        {
+            await admin.LimitRemoveAsync(new LimitRemoveRequest { Prefix = limit.Prefix }, Options());
+        }
+    }
 
     // A fuzzed call may have raised an alarm, with any member ID.
     private static async Task Disarm(Maintenance.MaintenanceClient maintenance, AlarmType alarm)
