@@ -157,7 +157,9 @@ public sealed class Http2FloodTests : IAsyncDisposable
         var before = ServerMemory.Resident(_server.Server);
         using var ending = CancellationTokenSource.CreateLinkedTokenSource(Stop);
         ending.CancelAfter(Duration);
-        var floods = Enumerable.Range(0, Connections).Select(_ => Attack(reads, window, connection, ending.Token)).ToArray();
+
+        // While the server keeps up, a flood's writes complete synchronously, and it would not return to this method before the time is up.
+        var floods = Enumerable.Range(0, Connections).Select(_ => Task.Run(() => Attack(reads, window, connection, ending.Token), Stop)).ToArray();
         var (asked, slowest) = (0, TimeSpan.Zero);
         while (!ending.IsCancellationRequested)
         {
