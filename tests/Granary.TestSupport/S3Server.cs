@@ -64,7 +64,10 @@ public sealed class S3Server : IAsyncDisposable
     {
         using var body = new ByteArrayContent(content);
         using var response = await http.PutAsync($"http://127.0.0.1:{_filerPort}/buckets/{Bucket}/{key}", body, cancellationToken);
-        response.EnsureSuccessStatusCode();
+        if (!response.IsSuccessStatusCode)
+        {
+            throw new HttpRequestException($"SeaweedFS responded to a put of {key} with {response.StatusCode}: {await response.Content.ReadAsStringAsync(cancellationToken)}");
+        }
     }
 
     public async ValueTask DisposeAsync()

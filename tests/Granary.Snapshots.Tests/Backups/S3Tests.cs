@@ -33,7 +33,10 @@ public sealed class S3Tests : BackupTest, IAsyncLifetime
     {
         // These sort before the backup's objects, and fill more than the first page of a listing.
         using var http = new HttpClient(new SocketsHttpHandler { UseProxy = false });
-        await Parallel.ForAsync(0, 1100, Stop, async (number, token) => await _s3.Put(http, $"{Prefix}/0/{number}", [1], token));
+        for (var number = 0; number < 1100; number++)
+        {
+            await _s3.Put(http, $"{Prefix}/0/{number}", [1], Stop);
+        }
 
         await using var server = await StartOnS3("--backup-base-interval=2s", "--backup-retention=4s");
         await BackedUp(server);
