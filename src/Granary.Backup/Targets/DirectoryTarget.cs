@@ -1,5 +1,4 @@
 using Granary.Files;
-using Granary.Log.Segments;
 
 namespace Granary.Backup.Targets;
 
@@ -62,14 +61,12 @@ internal sealed class DirectoryTarget(string root) : IBackupTarget
                     file.Write(chunk.Span);
                     if (file.Position / BytesPerFlush != (file.Position - chunk.Length) / BytesPerFlush)
                     {
-                        file.Flush(flushToDisk: true);
+                        DurableFiles.Flush(file);
                     }
                 });
-                file.Flush(flushToDisk: true);
+                DurableFiles.Replace(path, file);
             }
 
-            File.Move(unfinished, path, overwrite: true);
-            DiskLogFiles.Instance.SyncDirectory(directory);
             _written = Path.GetDirectoryName(directory);
         }
         finally
@@ -100,10 +97,9 @@ internal sealed class DirectoryTarget(string root) : IBackupTarget
     {
         if (!Directory.Exists(directory))
         {
-            var parent = Path.GetDirectoryName(directory)!;
-            CreateDirectory(parent);
-            PrivateFiles.CreateDirectory(directory);
-            DiskLogFiles.Instance.SyncDirectory(parent);
+            // One at a time, so that the parents are private too.
+            CreateDirectory(Path.GetDirectoryName(directory)!);
+            DurableFiles.CreateDirectory(directory);
         }
     }
 

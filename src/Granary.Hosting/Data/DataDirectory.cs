@@ -64,13 +64,12 @@ internal sealed class DataDirectory
     /// <summary>Marks the directory as a member's, and records the member's ID once it is known.</summary>
     public void MarkSharedLog(ulong? memberId = null)
     {
-        if (!SharesLog || (memberId is not null && memberId != MemberId))
-        {
-            // The ID has a fixed width, so that it is replaced by one write and never truncated.
-            using var file = PrivateFiles.Open(SharedLogFile, new FileStreamOptions { Mode = FileMode.OpenOrCreate, Access = FileAccess.Write });
-            file.Write(Encoding.ASCII.GetBytes(memberId?.ToString("x16", CultureInfo.InvariantCulture) ?? ""));
-            file.Flush(flushToDisk: true);
-        }
+        // A known ID is always written: after a failed flush, the file can be read although it is not on the disk. It has a fixed width, so
+        // that it is replaced by one write and never truncated.
+        using var file = PrivateFiles.Open(SharedLogFile, new FileStreamOptions { Mode = FileMode.OpenOrCreate, Access = FileAccess.Write });
+        file.Write(Encoding.ASCII.GetBytes(memberId?.ToString("x16", CultureInfo.InvariantCulture) ?? ""));
+        DurableFiles.Flush(file);
+        DurableFiles.FlushDirectory(Path);
     }
 
     public static RaftDirectory RaftIn(string path) => new(System.IO.Path.Combine(System.IO.Path.GetFullPath(path), RaftName));
@@ -113,6 +112,7 @@ internal sealed class DataDirectory
     {
         var directory = Create(System.IO.Path.GetFullPath(path), [.. OwnPatterns, DownloadName]);
         PrivateFiles.WriteAllText(System.IO.Path.Combine(directory.Path, UnfinishedMark), "");
+        DurableFiles.FlushDirectory(directory.Path);
         return directory;
     }
 
@@ -158,7 +158,7 @@ internal sealed class DataDirectory
             }
             else
             {
-                PrivateFiles.CreateDirectory(path);
+                DurableFiles.CreateDirectory(path);
             }
 
             var probe = System.IO.Path.Combine(path, ProbeName);

@@ -1,6 +1,7 @@
 using System.Net;
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
+using System.Text;
 using Granary.Files;
 using Granary.Hosting.Configuration;
 
@@ -12,7 +13,7 @@ internal static class AutoCertificate
     private const string ServerAuthentication = "1.3.6.1.5.5.7.3.1";
     private const string ClientAuthentication = "1.3.6.1.5.5.7.3.2";
 
-    /// <summary>Returns the options with the certificate's files. A certificate is generated unless an unexpired one exists.</summary>
+    /// <summary>Returns the options with the certificate's files. A certificate is generated unless a valid one exists.</summary>
     /// <param name="options">Without a certificate.</param>
     /// <param name="directory">The directory that holds the files, or will hold them.</param>
     /// <param name="urls">The listen URLs, whose addresses the certificate names.</param>
@@ -43,7 +44,7 @@ internal static class AutoCertificate
         }
 
         using var certificate = X509CertificateLoader.LoadCertificateFromFile(certificateFile);
-        return certificate.NotAfter > DateTime.Now;
+        return certificate.NotBefore <= DateTime.Now && certificate.NotAfter > DateTime.Now;
     }
 
     private static void Make(string certificateFile, string keyFile, string directory, IEnumerable<ListenUrl> urls, int years)
@@ -63,8 +64,11 @@ internal static class AutoCertificate
         request.CertificateExtensions.Add(new X509EnhancedKeyUsageExtension([new Oid(ServerAuthentication), new Oid(ClientAuthentication)], critical: false));
         var now = DateTimeOffset.UtcNow;
         using var certificate = request.CreateSelfSigned(now.AddMinutes(-5), now.AddYears(years));
-        PrivateFiles.CreateDirectory(directory);
-        PrivateFiles.WriteAllText(keyFile, key.ExportPkcs8PrivateKeyPem());
-        PrivateFiles.WriteAllText(certificateFile, certificate.ExportCertificatePem());
+        DurableFiles.CreateDirectory(directory);
+
+        // A crash must not leave the old certificate with the new key.
+        File.Delete(certificateFile);
+        DurableFiles.Replace(keyFile, Encoding.ASCII.GetBytes(key.ExportPkcs8PrivateKeyPem()));
+        DurableFiles.Replace(certificateFile, Encoding.ASCII.GetBytes(certificate.ExportCertificatePem()));
     }
 }

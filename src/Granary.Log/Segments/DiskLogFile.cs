@@ -1,4 +1,5 @@
 using System.Runtime.InteropServices;
+using Granary.Files;
 using Microsoft.Win32.SafeHandles;
 
 namespace Granary.Log.Segments;
@@ -44,27 +45,11 @@ internal sealed partial class DiskLogFile(SafeFileHandle handle) : ILogFile
         _bytes = Math.Max(length, offset + bytes.Length);
     }
 
-    public void Flush()
-    {
-        if (!OperatingSystem.IsLinux())
-        {
-            RandomAccess.FlushToDisk(handle);
-            return;
-        }
-
-        // Segments never change size, so only their data needs flushing. .NET offers only fsync, which also writes the timestamps. A
-        // failure is never retried, not even EINTR, because the kernel may then treat unwritten pages as clean.
-        if (SyncData(handle) != 0)
-        {
-            throw new IOException($"fdatasync failed: {Marshal.GetLastPInvokeErrorMessage()}.");
-        }
-    }
+    // Segments never change size, so only their data needs flushing.
+    public void Flush() => DurableFiles.Flush(handle, "a log segment", dataOnly: true);
 
     public void Dispose() => handle.Dispose();
 
     [LibraryImport("libc", EntryPoint = "lseek", SetLastError = true)]
     private static partial nint Seek(SafeFileHandle handle, nint offset, int whence);
-
-    [LibraryImport("libc", EntryPoint = "fdatasync", SetLastError = true)]
-    private static partial int SyncData(SafeFileHandle handle);
 }

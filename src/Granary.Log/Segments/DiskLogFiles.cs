@@ -1,14 +1,11 @@
-using System.Runtime.InteropServices;
+using System.Diagnostics.CodeAnalysis;
 using Granary.Files;
 
 namespace Granary.Log.Segments;
 
 /// <summary>The log's files on a real file system.</summary>
-public sealed partial class DiskLogFiles : ILogFiles
+public sealed class DiskLogFiles : ILogFiles
 {
-    // open(2): read only, not inherited by child processes. Both values are the same on every Linux that .NET runs on.
-    private const int ReadOnlyCloseOnExec = 0x80000;
-
     // Files are renamed while they are open. The directory lock keeps other processes out.
     private const FileShare Anything = FileShare.ReadWrite | FileShare.Delete;
 
@@ -37,46 +34,10 @@ public sealed partial class DiskLogFiles : ILogFiles
     /// <summary>The free space available to this process on the disk that holds the directory.</summary>
     public static long FreeBytes(string directory) => new DriveInfo(directory).AvailableFreeSpace;
 
+    [SuppressMessage("ApiDesign", "RS0030", Justification = "The log flushes the directory in a step of its own.")]
     public void Rename(string path, string newPath) => File.Move(path, newPath, overwrite: true);
 
     public void Delete(string path) => File.Delete(path);
 
-    public void SyncDirectory(string directory)
-    {
-        // On other platforms .NET has no way to flush a directory. Production runs on Linux.
-        if (!OperatingSystem.IsLinux())
-        {
-            return;
-        }
-
-        var descriptor = OpenDirectory(directory, ReadOnlyCloseOnExec);
-        if (descriptor < 0)
-        {
-            throw Failure("open", directory);
-        }
-
-        try
-        {
-            if (Sync(descriptor) != 0)
-            {
-                throw Failure("fsync", directory);
-            }
-        }
-        finally
-        {
-            _ = Close(descriptor);
-        }
-    }
-
-    private static IOException Failure(string call, string path) =>
-        new($"{call} of {path} failed: {Marshal.GetLastPInvokeErrorMessage()}.");
-
-    [LibraryImport("libc", EntryPoint = "open", SetLastError = true, StringMarshalling = StringMarshalling.Utf8)]
-    private static partial int OpenDirectory(string path, int flags);
-
-    [LibraryImport("libc", EntryPoint = "fsync", SetLastError = true)]
-    private static partial int Sync(int descriptor);
-
-    [LibraryImport("libc", EntryPoint = "close")]
-    private static partial int Close(int descriptor);
+    public void SyncDirectory(string directory) => DurableFiles.FlushDirectory(directory);
 }

@@ -1,6 +1,5 @@
 using Google.Protobuf;
 using Granary.Files;
-using Granary.Log.Segments;
 using Granary.Replication.Raft.Wire;
 
 namespace Granary.Replication.Raft.Snapshots;
@@ -126,11 +125,11 @@ internal sealed class SnapshotSpool
 
     private void Complete(FileStream file, long lastRecord)
     {
-        file.Flush(flushToDisk: true);
+        // The long flush comes first, outside the lock.
+        DurableFiles.Flush(file);
         lock (_gate)
         {
-            File.Move(PartialPath, _path, overwrite: true);
-            DiskLogFiles.Instance.SyncDirectory(Path.GetDirectoryName(_path)!);
+            DurableFiles.Replace(_path, file);
             _lastRecord = lastRecord;
         }
     }

@@ -62,9 +62,7 @@ public sealed class RaftDirectory(string path)
             await (bootstrap?.Invoke(log) ?? Task.CompletedTask);
         }
 
-        DiskLogFiles.Instance.SyncDirectory(unfinished);
-        Directory.Move(unfinished, path);
-        DiskLogFiles.Instance.SyncDirectory(System.IO.Path.GetDirectoryName(path)!);
+        DurableFiles.RenameDirectory(unfinished, path);
     }
 
     /// <exception cref="UnsupportedFormatException">A newer release wrote the directory.</exception>
@@ -90,14 +88,7 @@ public sealed class RaftDirectory(string path)
     private static void Write(string file, IMessage message)
     {
         var bytes = message.ToByteArray();
-        using (var stream = PrivateFiles.Open(file + ".new", new FileStreamOptions { Mode = FileMode.Create, Access = FileAccess.Write }))
-        {
-            stream.Write([.. BitConverter.GetBytes(Crc32C.Compute(bytes)), .. bytes]);
-            stream.Flush(flushToDisk: true);
-        }
-
-        File.Move(file + ".new", file, overwrite: true);
-        DiskLogFiles.Instance.SyncDirectory(System.IO.Path.GetDirectoryName(file)!);
+        DurableFiles.Replace(file, [.. BitConverter.GetBytes(Crc32C.Compute(bytes)), .. bytes]);
     }
 
     private static T Read<T>(string file, MessageParser<T> parser)

@@ -1,3 +1,4 @@
+using System.Diagnostics.CodeAnalysis;
 using Granary.Files;
 using Granary.Log.Segments;
 
@@ -84,6 +85,7 @@ internal sealed class StoreSwap(string store, string work, ILogFiles files)
         files.SyncDirectory(Parent);
     }
 
+    [SuppressMessage("ApiDesign", "RS0030", Justification = "Both directories are flushed, through the seam of the crash tests.")]
     private void Move(string from, string to)
     {
         Directory.Move(from, to);

@@ -2,7 +2,6 @@ using System.CommandLine;
 using Granary.Backup.Restoring;
 using Granary.Files;
 using Granary.Hosting.Configuration;
-using Granary.Log.Segments;
 using Granary.Server.Commands;
 using Granary.Storage.Snapshots;
 using Granary.Storage.Stores.Rocks;
@@ -71,10 +70,7 @@ internal static class BackupRestoreCommand
         var restore = prepare();
         using var copy = new RestoredCopy(Path.GetDirectoryName(path)!);
         await copy.Fill(restore, cancellationToken);
-        var unfinished = Path.Combine(copy.Directory, "output.db");
-        var revision = await ConsoleProgress.Run(progress => Export(copy, unfinished, progress, cancellationToken));
-        File.Move(unfinished, path);
-        DiskLogFiles.Instance.SyncDirectory(Path.GetDirectoryName(path)!);
+        var revision = await ConsoleProgress.Run(progress => Export(copy, path, progress, cancellationToken));
         await Console.Error.WriteLineAsync($"granary: wrote revision {revision} to {path}, which `granary snapshot restore` and `etcdutl snapshot restore` accept");
     }
 
@@ -83,14 +79,22 @@ internal static class BackupRestoreCommand
         using var view = copy.Replica.View();
         using var export = await SnapshotExport.Gather(view, new SnapshotMember(1, "default", [], []), new TemporarySpace(copy.Directory), cancellationToken);
         var written = progress.Begin("writing the snapshot", export.Layout.SizeBytes);
-        await using var file = PrivateFiles.Open(path, new FileStreamOptions { Mode = FileMode.CreateNew, Access = FileAccess.Write });
-        export.WriteTo(chunk =>
+        var options = new FileStreamOptions { Mode = FileMode.Create, Access = FileAccess.Write, Share = FileShare.None };
+        await using var file = PrivateFiles.Open(path + ".unfinished", options);
+        try
         {
-            cancellationToken.ThrowIfCancellationRequested();
-            file.Write(chunk.Span);
-            written(chunk.Length);
-        });
-        file.Flush(flushToDisk: true);
-        return export.Revision;
+            export.WriteTo(chunk =>
+            {
+                cancellationToken.ThrowIfCancellationRequested();
+                file.Write(chunk.Span);
+                written(chunk.Length);
+            });
+            DurableFiles.Replace(path, file, overwrite: false);
+            return export.Revision;
+        }
+        finally
+        {
+            File.Delete(file.Name);
+        }
     }
 }

@@ -1,3 +1,4 @@
+using Granary.Files;
 using Granary.Hosting.Configuration;
 using Granary.Hosting.Data;
 using Granary.Log.Segments;
@@ -78,7 +79,6 @@ internal sealed class NewDataDirectory : IDisposable
     {
         File.Delete(Download);
         Unfinished.MarkFinished();
-        DiskLogFiles.Instance.SyncDirectory(Unfinished.Path);
         if (Directory.Exists(_target))
         {
             // Fails if the directory is no longer empty.
@@ -86,16 +86,15 @@ internal sealed class NewDataDirectory : IDisposable
         }
 
         // Hold the lock until after the rename: a concurrent attempt would empty the directory first.
-        Directory.Move(Unfinished.Path, _target);
+        DurableFiles.RenameDirectory(Unfinished.Path, _target);
         Release();
-        DiskLogFiles.Instance.SyncDirectory(Path.GetDirectoryName(_target)!);
         _completed = true;
     }
 
     /// <summary>Removes what is unfinished.</summary>
     public void Dispose()
     {
-        if (!_completed)
+        if (!_completed && Directory.Exists(Unfinished.Path))
         {
             Directory.Delete(Unfinished.Path, recursive: true);
         }
