@@ -41,6 +41,17 @@ public sealed partial class ReleasedMetricTests(EmbeddedServerFixture fixture)
     }
 
     [Fact]
+    public async Task A_Raft_leader_with_an_alarm_exports_every_metric()
+    {
+        await using var group = await RaftGroup.Start(Product.Granary, 2, Stop, "--metrics=extensive", "--election-timeout=10000");
+        var leader = await group.AwaitLeader(Deadline, Stop);
+        await RunWorkload(leader);
+        var alarm = new AlarmRequest { Action = AlarmRequest.Types.AlarmAction.Activate, Alarm = AlarmType.Nospace, MemberID = 1 };
+        await new Maintenance.MaintenanceClient(leader.Channel).AlarmAsync(alarm, cancellationToken: Stop);
+        await AssertExported(leader, "raft", "alarm");
+    }
+
+    [Fact]
     public async Task The_client_publishes_every_instrument()
     {
         var published = new ConcurrentBag<string>();
@@ -96,7 +107,7 @@ public sealed partial class ReleasedMetricTests(EmbeddedServerFixture fixture)
         }
     }
 
-    private static async Task AssertExported(ServerProcess server)
+    private static async Task AssertExported(ServerProcess server, params string[] conditions)
     {
         // Some measurements are recorded after the response, and the exporter caches its page.
         List<ReleasedMetric> missing = [];
@@ -114,7 +125,7 @@ public sealed partial class ReleasedMetricTests(EmbeddedServerFixture fixture)
             var exported = Parse(await PlainHttp.Get($"{server.Address}/metrics", Stop));
             missing = [.. Released.Where(metric => exported.TryGetValue(metric.Name, out var found)
                 ? found.Type != metric.Type || !found.Labels.IsSupersetOf(metric.Labels)
-                : metric.When == "always")];
+                : metric.When == "always" || conditions.Contains(metric.When))];
             return missing.Count == 0;
         }
     }

@@ -48,7 +48,7 @@ public sealed class ReleasedRouteTests(EmbeddedServerFixture fixture) : IAsyncLi
     public Task Every_HTTP_route_responds_with_its_released_status() => Assert.AllAsync(ReleasedList.Rows("http-routes.txt"), async row =>
     {
         using var request = new HttpRequestMessage(new HttpMethod(row[0]), row[2]) { Content = row.Length > 3 ? new StringContent(row[3]) : null };
-        using var response = await _http.SendAsync(request, Stop);
+        using var response = await _http.SendAsync(request, HttpCompletionOption.ResponseHeadersRead, Stop);
         Assert.Equal(int.Parse(row[1], CultureInfo.InvariantCulture), (int)response.StatusCode);
     });
 

@@ -1,0 +1,99 @@
+# The chart values of every release, with their defaults. Add values at a release; never change or remove one.
+
+image:
+  repository: ""
+  tag: ""
+  pullPolicy: IfNotPresent
+imagePullSecrets: []
+engine: raft
+replicas: 3
+raft:
+  confirmReplicas: 0
+  initialClusterState: auto
+postgres:
+  existingSecret: ""
+  secretKey: connection
+  schema: granary
+tls:
+  client:
+    existingSecret: ""
+    clientCertAuth: false
+  peer:
+    existingSecret: ""
+auth:
+  enabled: false
+  existingSecret: ""
+  secretKey: password
+  clientCertSecret: ""
+  image:
+    repository: curlimages/curl
+    tag: 8.11.1
+    pullPolicy: IfNotPresent
+  resources:
+    requests: { cpu: 10m, memory: 16Mi }
+    limits: { memory: 64Mi }
+backup:
+  url: ""
+  interval: 10s
+  baseInterval: 24h
+  retention: 7d
+  s3:
+    region: ""
+    existingSecret: ""
+  existingClaim: ""
+  encryption:
+    existingSecret: ""
+    secretKey: key
+autoCompactionRetention: "0"
+quotaBackendBytes: 2Gi
+logLevel: info
+logFormat: json
+extraArgs: []
+extraEnv: []
+extraVolumes: []
+extraVolumeMounts: []
+persistence:
+  enabled: true
+  size: 10Gi
+  storageClass: ""
+listenOnPodIP: false
+service:
+  type: ClusterIP
+  annotations: {}
+serviceAccount:
+  annotations: {}
+networkPolicy:
+  enabled: true
+  clientsFrom: []
+  metricsFrom: []
+podDisruptionBudget:
+  enabled: true
+  maxUnavailable: 1
+serviceMonitor:
+  enabled: false
+  interval: 30s
+  labels: {}
+resources:
+  requests: { cpu: 500m, memory: 512Mi }
+startupProbe: { periodSeconds: 2, timeoutSeconds: 8, failureThreshold: 43200 }
+livenessProbe: { periodSeconds: 10, timeoutSeconds: 8, failureThreshold: 6 }
+readinessProbe: { periodSeconds: 3, timeoutSeconds: 3, failureThreshold: 3 }
+podSecurityContext:
+  runAsNonRoot: true
+  runAsUser: 1654
+  runAsGroup: 1654
+  fsGroup: 1654
+  fsGroupChangePolicy: OnRootMismatch
+  seccompProfile: { type: RuntimeDefault }
+securityContext:
+  allowPrivilegeEscalation: false
+  readOnlyRootFilesystem: true
+  capabilities: { drop: [ALL] }
+podLabels: {}
+podAnnotations: {}
+priorityClassName: ""
+nodeSelector: {}
+tolerations: []
+topologySpreadConstraints: []
+podAntiAffinity: preferred
+affinity: {}
