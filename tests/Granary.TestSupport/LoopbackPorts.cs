@@ -31,7 +31,8 @@ public static class LoopbackPorts
         }
     }
 
-    private static FileStream? Claim(int port)
+    /// <summary>Reserves a port until the result is disposed. Returns null if it is reserved already.</summary>
+    public static FileStream? Claim(int port)
     {
         try
         {

@@ -2,6 +2,7 @@ using System.Globalization;
 using System.Security.Cryptography;
 using System.Text;
 using Google.Protobuf;
+using Granary.Protos.Admin;
 using Grpc.Core;
 
 namespace Granary.Upgrade.Fixtures;
@@ -20,6 +21,13 @@ public sealed class Content(CallInvoker server, CancellationToken cancellationTo
 
     /// <summary>The first line of <see cref="ReadData"/>.</summary>
     public static string RevisionLine(long revision) => $"revision {revision}";
+
+    /// <summary>Omits the lines with cluster and member IDs, which differ between members and after a restore.</summary>
+    public static IEnumerable<string> WithoutIds(IEnumerable<string> lines) =>
+        lines.Where(static line => line.Split(' ')[0] is not ("cluster" or "member"));
+
+    /// <summary>Everything, from a server that has all the APIs.</summary>
+    public async Task<List<string>> ReadAll() => [.. await ReadData(), .. await ReadAuth(), .. await ReadLimits()];
 
     /// <summary>Identity, alarms, leases, the key-values at every readable revision, and the watch events since the compacted revision.</summary>
     public async Task<List<string>> ReadData()
@@ -70,6 +78,13 @@ public sealed class Content(CallInvoker server, CancellationToken cancellationTo
         }
 
         return lines;
+    }
+
+    private async Task<IEnumerable<string>> ReadLimits()
+    {
+        var admin = new KeyspaceAdmin.KeyspaceAdminClient(server);
+        var response = await admin.LimitListAsync(new LimitListRequest(), cancellationToken: cancellationToken);
+        return response.Limits.Select(static status => $"limit {status.Limit}");
     }
 
     private async Task<List<string>> ReadLeases()

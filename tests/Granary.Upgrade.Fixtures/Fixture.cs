@@ -6,7 +6,8 @@ namespace Granary.Upgrade.Fixtures;
 
 /// <summary>
 /// Data that a released build wrote (<c>NAME.tar.zst</c>) and the content that this build served from it (<c>NAME.txt</c>). The archive holds the data
-/// directory as <c>data</c> and, for the postgres engine, a dump of the database.
+/// directory as <c>data</c> and, for the postgres engine, a dump of the database. That of a Raft cluster holds a directory for each
+/// member instead, and that of a backup its objects.
 /// </summary>
 /// <param name="Release">The folder, <c>format-N-COMMIT</c>.</param>
 /// <param name="Name">One of the constants of this type.</param>
@@ -16,6 +17,10 @@ public sealed record Fixture(string Release, string Name)
     public const string Killed = "killed";
     public const string Authenticated = "authenticated";
     public const string Postgres = "postgres";
+    public const string Raft = "raft";
+    public const string Witness = "witness";
+    public const string Backup = "backup";
+    public const string EncryptedBackup = "encrypted-backup";
 
     public const string DumpFile = "postgres.sql";
 

@@ -3,7 +3,7 @@ namespace Granary.Upgrade.Fixtures;
 /// <summary>The flags of a server that writes or opens a fixture.</summary>
 public static class FixtureFlags
 {
-    /// <summary>The range splits of every fixture. No API reports them, so tests read them from the store.</summary>
+    /// <summary>The range splits of every fixture. The first releases have no API for them, so tests read them from the store.</summary>
     public const string RangeSplits = "g,p";
 
     // Named explicitly, so that a test run against PostgreSQL does not choose the engine.

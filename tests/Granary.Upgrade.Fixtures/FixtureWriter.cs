@@ -1,3 +1,4 @@
+using System.Security.Cryptography;
 using Granary.Storage.Stores.Rocks;
 using Grpc.Core;
 
@@ -13,6 +14,12 @@ internal sealed class FixtureWriter(string commit, string seedSnapshot, Cancella
 
     private static readonly string[] WorkloadFlags = [$"--initial-range-splits={FixtureFlags.RangeSplits}", $"--max-txn-ops={Workload.BulkKeys}"];
 
+    // Whether the build has limits, Raft and backups, which were released together.
+    private bool _hasLimits;
+
+    // The format of the first fixture names the folder of all.
+    private string? _release;
+
     public static async Task WriteAll(string commit, CancellationToken cancellationToken)
     {
         // The first release has no auth API, so users and roles come from a restored etcd snapshot.
@@ -26,6 +33,7 @@ internal sealed class FixtureWriter(string commit, string seedSnapshot, Cancella
     {
         Require(await Tool.Etcdctl(seed, cancellationToken, "snapshot", "save", seedSnapshot));
         var help = Require(await Tool.Granary(cancellationToken, "serve", "--help"));
+        _hasLimits = help.Contains("--auto-range-splits", StringComparison.Ordinal);
         await WriteStopped(Fixture.Stopped);
         await WriteKilled();
         if (help.Contains("--auth-token", StringComparison.Ordinal))
@@ -36,6 +44,14 @@ internal sealed class FixtureWriter(string commit, string seedSnapshot, Cancella
         if (help.Contains("--postgres", StringComparison.Ordinal))
         {
             await WritePostgres();
+        }
+
+        if (_hasLimits)
+        {
+            await WriteRaft(Fixture.Raft);
+            await WriteRaft(Fixture.Witness);
+            await WriteBackup(Fixture.Backup);
+            await WriteBackup(Fixture.EncryptedBackup);
         }
     }
 
@@ -64,6 +80,7 @@ internal sealed class FixtureWriter(string commit, string seedSnapshot, Cancella
         {
             await using var server = await StartRestored(FixtureFlags.Embedded);
             var workload = new Workload(server.Channel.CreateCallInvoker(), cancellationToken);
+            await SetLimits(server.Channel.CreateCallInvoker(), "app/");
             await workload.ApproachFlush();
             await workload.History();
             var deletion = await workload.BulkDeletions();
@@ -71,6 +88,7 @@ internal sealed class FixtureWriter(string commit, string seedSnapshot, Cancella
             await server.Kill(cancellationToken);
 
             await server.StartAgain(cancellationToken);
+            await SetLimits(server.Channel.CreateCallInvoker(), "q/");
             await new Workload(server.Channel.CreateCallInvoker(), cancellationToken).Tail(updatesMember: true);
             var content = await Record(server, server.Channel.CreateCallInvoker());
             await server.Kill(cancellationToken);
@@ -103,6 +121,64 @@ internal sealed class FixtureWriter(string commit, string seedSnapshot, Cancella
         Save(Fixture.Postgres, server, content);
     }
 
+    /// <summary>All members are killed. The last writes are only in the journals of the first and the third.</summary>
+    private async Task WriteRaft(string name)
+    {
+        await using var cluster = await FixtureCluster.Prepare(name, cancellationToken, [.. WorkloadFlags, "--bcrypt-cost=4"]);
+        var (first, second, third) = (cluster.Members[0], cluster.Members[1], cluster.Members[2]);
+        await Task.WhenAll(cluster.Members.Select(member => member.StartAgain(cancellationToken)));
+        var workload = new Workload(first.Channel.CreateCallInvoker(), cancellationToken);
+        await workload.Seed();
+        await workload.History();
+        await SetLimits(first.Channel.CreateCallInvoker(), "app/");
+
+        // A clean stop flushes the store. The second member restarts last, so it is a follower when it is killed.
+        foreach (var member in (Server[])[third, first, second])
+        {
+            await member.Stop(cancellationToken);
+            await member.StartAgain(cancellationToken);
+        }
+
+        var channel = first.Channel.CreateCallInvoker();
+        workload = new Workload(channel, cancellationToken);
+        await workload.BulkDeletions();
+        await SetLimits(channel, "q/");
+        await second.Kill(cancellationToken);
+        await workload.Tail(updatesMember: false);
+        var content = await Record(first, channel);
+        await Task.WhenAll(first.Kill(cancellationToken), third.Kill(cancellationToken));
+        Save(name, cluster.Home, content);
+    }
+
+    /// <summary>A base snapshot and change files. The content is that of the build's own restore.</summary>
+    private async Task WriteBackup(string name)
+    {
+        await using var restored = Server.NotStarted(Product.Granary, FixtureFlags.Embedded);
+        var directory = Directory.CreateDirectory(Path.Combine(restored.Home, "fixture")).FullName;
+        var backup = new FixtureBackup(directory);
+        List<string> flags = [.. FixtureFlags.Embedded, $"--backup-url={backup.Url}"];
+        if (name == Fixture.EncryptedBackup)
+        {
+            await File.WriteAllTextAsync(backup.KeyFile, RandomNumberGenerator.GetHexString(64), cancellationToken);
+            flags.Add($"--backup-key-file={backup.KeyFile}");
+        }
+
+        await using var server = await StartRestored([.. flags]);
+        await Eventually.Holds(
+            "the base snapshot is uploaded",
+            () => Task.FromResult(Directory.GetFiles(directory, "*.db*", SearchOption.AllDirectories).Length > 0),
+            TimeSpan.FromMinutes(1),
+            cancellationToken);
+        await RunWholeWorkload(server.Channel.CreateCallInvoker(), updatesMember: false);
+        await server.Stop(cancellationToken);
+        await backup.Restore(restored.DataDirectory, cancellationToken);
+        await restored.StartAgain(cancellationToken);
+        Save(name, directory, Content.WithoutIds(await Record(restored, restored.Channel.CreateCallInvoker())));
+    }
+
+    private Task SetLimits(CallInvoker channel, string prefix) =>
+        _hasLimits ? new Workload(channel, cancellationToken).LimitsAndRanges(prefix) : Task.CompletedTask;
+
     private async Task<Server> StartRestored(string[] engine)
     {
         var server = Server.NotStarted(Product.Granary, [.. engine, .. WorkloadFlags]);
@@ -115,6 +191,7 @@ internal sealed class FixtureWriter(string commit, string seedSnapshot, Cancella
     {
         var workload = new Workload(channel, cancellationToken);
         await workload.History();
+        await SetLimits(channel, "app/");
         await workload.BulkDeletions();
         await workload.Tail(updatesMember);
     }
@@ -122,6 +199,11 @@ internal sealed class FixtureWriter(string commit, string seedSnapshot, Cancella
     private async Task<List<string>> Record(Server server, CallInvoker channel)
     {
         var content = new Content(channel, cancellationToken);
+        if (_hasLimits)
+        {
+            return await content.ReadAll();
+        }
+
         var lines = await content.ReadData();
         try
         {
@@ -141,8 +223,14 @@ internal sealed class FixtureWriter(string commit, string seedSnapshot, Cancella
 
     private void Save(string name, Server server, List<string> content)
     {
-        var fixture = new Fixture($"format-{StoredState.Of(server.DataDirectory).Format}-{commit}", name);
-        fixture.Save(server.Home, content);
+        _release ??= $"format-{StoredState.Of(server.DataDirectory).Format}-{commit}";
+        Save(name, server.Home, content);
+    }
+
+    private void Save(string name, string directory, IEnumerable<string> content)
+    {
+        var fixture = new Fixture(_release!, name);
+        fixture.Save(directory, content);
         Console.WriteLine($"wrote {fixture.Release}/{name}");
     }
 
@@ -159,5 +247,5 @@ internal sealed class FixtureWriter(string commit, string seedSnapshot, Cancella
         }
     }
 
-    private static string Require(Tool run) => run.ExitCode == 0 ? run.Output : throw new InvalidOperationException(run.All);
+    internal static string Require(Tool run) => run.ExitCode == 0 ? run.Output : throw new InvalidOperationException(run.All);
 }

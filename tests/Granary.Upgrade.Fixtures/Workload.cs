@@ -1,10 +1,11 @@
 using System.Text;
 using Google.Protobuf;
+using Granary.Protos.Admin;
 using Grpc.Core;
 
 namespace Granary.Upgrade.Fixtures;
 
-/// <summary>The writes that make a fixture. They use only calls that the first release supports.</summary>
+/// <summary>The writes that make a fixture. Except for the limits and ranges, the first release supports them.</summary>
 internal sealed class Workload(CallInvoker server, CancellationToken cancellationToken)
 {
     /// <summary>A deletion of this many keys is a bulk deletion, which the store applies in the background.</summary>
@@ -30,6 +31,26 @@ internal sealed class Workload(CallInvoker server, CancellationToken cancellatio
         await Grant(1);
         await Write(Put("app/restored", "first"), Put("restored/leased", "x", lease: 1));
         await Write(Put("app/restored", "second"));
+    }
+
+    /// <summary>Every kind of record that store format 6 added. The range boundaries end as they started.</summary>
+    public async Task LimitsAndRanges(string prefix)
+    {
+        var admin = new KeyspaceAdmin.KeyspaceAdminClient(server);
+        await admin.RangeMergeAsync(new RangeMergeRequest { Key = Bytes("p") }, cancellationToken: cancellationToken);
+        await admin.RangeSplitAsync(new RangeSplitRequest { Key = Bytes("p") }, cancellationToken: cancellationToken);
+        Limit[] limits =
+        [
+            new() { Prefix = Bytes(prefix), MaxKeys = 1000, MaxBytes = 1 << 20 },
+            new() { User = Accounts.Reader, MaxRequestsPerSecond = 5000 },
+            new() { Prefix = Bytes("removed/"), MaxKeys = 1 },
+        ];
+        foreach (var limit in limits)
+        {
+            await admin.LimitSetAsync(new LimitSetRequest { Limit = limit }, cancellationToken: cancellationToken);
+        }
+
+        await admin.LimitRemoveAsync(new LimitRemoveRequest { Prefix = Bytes("removed/") }, cancellationToken: cancellationToken);
     }
 
     /// <summary>Fills the log to just below the flush threshold, so that <see cref="BulkDeletions"/> triggers a flush. The next compaction removes the values.</summary>

@@ -11,10 +11,14 @@ public sealed class ReleasedDataTests
 {
     private static CancellationToken Stop => TestContext.Current.CancellationToken;
 
-    public static TheoryData<string, string> Fixtures => [.. Fixture.All.Select(static fixture => (fixture.Release, fixture.Name))];
+    public static TheoryData<string, string> Servers => Named(Fixture.Stopped, Fixture.Killed, Fixture.Authenticated, Fixture.Postgres);
+
+    public static TheoryData<string, string> Clusters => Named(Fixture.Raft, Fixture.Witness);
+
+    public static TheoryData<string, string> Backups => Named(Fixture.Backup, Fixture.EncryptedBackup);
 
     [Theory]
-    [MemberData(nameof(Fixtures))]
+    [MemberData(nameof(Servers))]
     public async Task A_fixture_is_served_whole_and_keeps_new_writes_over_a_restart(string release, string name)
     {
         var fixture = new Fixture(release, name);
@@ -48,6 +52,38 @@ public sealed class ReleasedDataTests
         Assert.Equal(written, await ReadAll(await Accounts.LogIn(host.Calls, Accounts.Root, Stop)));
     }
 
+    [Theory]
+    [MemberData(nameof(Clusters))]
+    [Trait(Tier.Name, Tier.Native)]
+    public async Task A_killed_Raft_cluster_recovers_every_write_from_a_majority(string release, string name)
+    {
+        var fixture = new Fixture(release, name);
+        await using var cluster = await FixtureCluster.Prepare(name, Stop);
+        fixture.ExtractTo(cluster.Home);
+        var (first, lagging, third) = (cluster.Members[0], cluster.Members[1], cluster.Members[2]);
+
+        // In this majority, only the third member's journal has the last writes.
+        await Task.WhenAll(lagging.StartAgain(Stop), third.StartAgain(Stop));
+        Assert.Equal(Content.WithoutIds(fixture.ExpectedContent()), Content.WithoutIds(await ReadAll(lagging.Channel.CreateCallInvoker())));
+
+        await first.StartAgain(Stop);
+        Assert.Equal(fixture.ExpectedContent(), await ReadAll(first.Channel.CreateCallInvoker()));
+        var written = await ReadAll(await Write(first.Channel.CreateCallInvoker(), isAuthenticated: false));
+        var replicated = await ReadAll(await Accounts.LogIn(lagging.Channel.CreateCallInvoker(), Accounts.Root, Stop));
+        Assert.Equal(Content.WithoutIds(written), Content.WithoutIds(replicated));
+    }
+
+    [Theory]
+    [MemberData(nameof(Backups))]
+    public async Task A_backup_is_verified_and_restored_whole(string release, string name)
+    {
+        var fixture = new Fixture(release, name);
+        await using var data = DataCopy.Of(fixture);
+        await new FixtureBackup(data.Server.Home).Restore(data.Root, Stop);
+        await using var host = await data.StartHost(Stop);
+        Assert.Equal(fixture.ExpectedContent(), Content.WithoutIds(await ReadAll(host.Calls)));
+    }
+
     [Fact]
     public async Task A_hosted_server_migrates_too()
     {
@@ -59,7 +95,7 @@ public sealed class ReleasedDataTests
     [Fact]
     public void Every_released_format_has_fixtures_and_every_earlier_one_a_step()
     {
-        byte[] supported = [.. MigrationSteps.All.Select(static step => step.Format), StoreFormat.Current];
+        byte[] supported = [.. MigrationSteps.All.Select(static step => step.Format), StoreFormat.Current, StoreFormat.Extended];
         foreach (var name in (string[])[Fixture.Stopped, Fixture.Killed])
         {
             var covered = Fixture.All.Where(fixture => fixture.Name == name).Select(static fixture => fixture.Format).Distinct().Order().ToArray();
@@ -92,11 +128,10 @@ public sealed class ReleasedDataTests
         Assert.Equal(FixtureFlags.RangeSplits, string.Join(',', Enumerable.Range(1, ranges.Count - 1).Select(i => ranges.StartAt(i).ToStringUtf8())));
     }
 
-    private static async Task<List<string>> ReadAll(CallInvoker server)
-    {
-        var content = new Content(server, Stop);
-        return [.. await content.ReadData(), .. await content.ReadAuth()];
-    }
+    private static TheoryData<string, string> Named(params string[] names) =>
+        [.. Fixture.All.Where(fixture => names.Contains(fixture.Name)).Select(static fixture => (fixture.Release, fixture.Name))];
+
+    private static Task<List<string>> ReadAll(CallInvoker server) => new Content(server, Stop).ReadAll();
 
     /// <summary>Uses the stored passwords, permissions, alarm, lease and history in new writes. Returns root's channel; authentication is on afterwards.</summary>
     private static async Task<CallInvoker> Write(CallInvoker server, bool isAuthenticated)
