@@ -14,6 +14,9 @@ public abstract class MemberGroup : IAsyncDisposable
     /// <summary>The size of each member's own disk, which a test can fill; null for the machine's disk.</summary>
     public int? DiskMebibytes { get; init; }
 
+    /// <summary>The program of the members that are created from now on; null for the program under test.</summary>
+    public string? Program { get; set; }
+
     public IReadOnlyList<Server> Servers => _servers;
 
     public string Logs => string.Join('\n', _servers.Select(static server => $"== {server.Endpoint}\n{server.Log}"));
@@ -91,6 +94,7 @@ public abstract class MemberGroup : IAsyncDisposable
     protected Server NewMember(Product product, string[] flags)
     {
         var server = Server.NotStarted(product, flags);
+        server.Program = Program;
         var listen = new Uri(server.PeerAddress);
         _servers.Add(server);
         _peerWires.AddRange(HasWires ? [TcpProxy.To(listen.Port)] : []);

@@ -12,9 +12,10 @@ public static class Repository
     /// <exception cref="InvalidOperationException">
     /// The program is missing and cannot be obtained. The message says what to install.
     /// </exception>
-    public static async Task<string> Tool(string script, CancellationToken cancellationToken)
+    public static async Task<string> Tool(string script, CancellationToken cancellationToken, params string[] arguments)
     {
-        using var process = Process.Start(new ProcessStartInfo(Path.Combine(Root, "tests", script)) { RedirectStandardOutput = true, RedirectStandardError = true })!;
+        var path = Path.Combine(Root, "tests", script);
+        using var process = Process.Start(new ProcessStartInfo(path, arguments) { RedirectStandardOutput = true, RedirectStandardError = true })!;
         var output = process.StandardOutput.ReadToEndAsync(cancellationToken);
         var error = process.StandardError.ReadToEndAsync(cancellationToken);
         await process.WaitForExitAsync(cancellationToken);

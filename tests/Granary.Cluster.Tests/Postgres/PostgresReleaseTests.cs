@@ -1,16 +1,18 @@
 namespace Granary.Cluster.Tests.Postgres;
 
-/// <summary>A running cluster of the last release, built from its commit, is upgraded one member at a time.</summary>
+/// <summary>A running cluster of the release that predates cluster versions is upgraded one member at a time.</summary>
 [Trait(Tier.Name, Tier.Full)]
 public sealed class PostgresReleaseTests : PostgresTest
 {
+    private const string Commit = "24c8dc8";
+
     [Fact]
-    public async Task The_last_release_refuses_a_store_with_a_limit_and_leaves_it_usable()
+    public async Task The_release_refuses_a_store_with_a_limit_and_leaves_it_usable()
     {
         await using var server = await Server.Start(Product.Granary, Stop, "--engine=embedded");
         Assert.Equal(0, (await Tool.Granary(Stop, "limit", "set", "--prefix", "a", "--max-keys", "7", "--endpoints", server.Endpoint)).ExitCode);
         await server.Stop(Stop);
-        server.Program = await Repository.Tool("get-release", Stop);
+        server.Program = await Repository.Tool("get-release", Stop, Commit);
         Assert.Contains("format 6", (await server.StartExpectingRefusal(Stop)).Said, StringComparison.Ordinal);
 
         server.Program = null;
@@ -21,7 +23,7 @@ public sealed class PostgresReleaseTests : PostgresTest
     [Fact]
     public async Task Old_and_new_members_serve_side_by_side_under_an_old_and_a_new_leader()
     {
-        var release = await Repository.Tool("get-release", Stop);
+        var release = await Repository.Tool("get-release", Stop, Commit);
         var servers = Enumerable.Range(0, 3).Select(_ => NotStarted(null, "--election-timeout=10000")).ToList();
         foreach (var server in servers)
         {
