@@ -7,9 +7,15 @@ namespace Granary.Hosting.Membership;
 /// <summary>Restarts the server when its advertised host name no longer resolves to its silo's address, because Orleans connects only to addresses.</summary>
 internal sealed class AdvertisedNameWatch(ServerOptions options, PeerEndpoint peer, ServerRestart restart, TimeProvider time) : IHostedLifecycleService
 {
+    // A minute of checks. DNS caches may return a pod's previous address until its TTL ends, which is commonly 30 seconds.
+    private const int MaxStaleAnswers = 12;
+
     private static readonly TimeSpan Interval = TimeSpan.FromSeconds(5);
 
     private ITimer? _timer;
+    private int _staleAnswers;
+
+    public Func<string, Task<IPAddress[]>> Resolve { get; init; } = Dns.GetHostAddressesAsync;
 
     // Before the silo starts: with an outdated address, it may never finish joining.
     public Task StartingAsync(CancellationToken cancellationToken)
@@ -33,7 +39,12 @@ internal sealed class AdvertisedNameWatch(ServerOptions options, PeerEndpoint pe
     {
         try
         {
-            if (await Dns.GetHostAddressesAsync(host) is [_, ..] addresses && !addresses.Contains(peer.Advertised.Address))
+            var addresses = await Resolve(host);
+            if (addresses.Contains(peer.Advertised.Address))
+            {
+                Volatile.Write(ref _staleAnswers, 0);
+            }
+            else if (addresses.Length > 0 && (addresses.Any(ListensOn) || Interlocked.Increment(ref _staleAnswers) > MaxStaleAnswers))
             {
                 restart.Request($"{host} no longer resolves to {peer.Advertised.Address}");
             }
@@ -43,4 +54,8 @@ internal sealed class AdvertisedNameWatch(ServerOptions options, PeerEndpoint pe
             // An outage of DNS does not change the address.
         }
     }
+
+    // An answer that leads to this process needs no confirmation. A member that started with a stale answer recovers that way.
+    private bool ListensOn(IPAddress address) => options.ListenPeerUrls.Any(url =>
+        url.IsWildcard ? PeerEndpoint.WhyNotFree(new IPEndPoint(address, 0)) is null : address.Equals(url.EndPoint?.Address));
 }
