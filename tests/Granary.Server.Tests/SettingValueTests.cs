@@ -89,6 +89,8 @@ public sealed class SettingValueTests : IDisposable
     [InlineData("data-dir: ~/granary", "~ is not expanded")]
     [InlineData("client-transport-security:\n  client-cert-auth: true", "clients connect without a certificate")]
     [InlineData("engine: postgres\npostgres: host=db\npeer-auto-tls: true", "any process that reaches it has full access")]
+    [InlineData("listen-orleans-url: http://127.0.0.1:30000", "any process on this machine has full access")]
+    [InlineData("listen-orleans-url: http://0.0.0.0:30000", "any process that reaches it has full access")]
     [InlineData("max-request-bytes: 4GiB", "each log segment 1024 MiB")]
     public void A_probable_mistake_is_a_warning(string yaml, string warning) =>
         Assert.Contains(warning, Assert.Single(Read(yaml).Advisories.Concat(_warnings)), StringComparison.Ordinal);

@@ -11,6 +11,7 @@ namespace Granary.Hosting.OrleansClients;
 internal sealed record GatewayPort(IPEndPoint Listen, IPEndPoint Advertised)
 {
     private const string Flag = "--listen-orleans-url";
+    private const string TlsRemedy = "Listen on https://, and set --peer-cert-file, --peer-key-file and --peer-trusted-ca-file";
 
     /// <summary>Checks the gateway's settings, and returns warnings about them.</summary>
     /// <exception cref="SettingsException">The settings cannot be used.</exception>
@@ -34,10 +35,10 @@ internal sealed record GatewayPort(IPEndPoint Listen, IPEndPoint Advertised)
         var tls = options.PeerTls;
         if (!url.IsSecure)
         {
+            var reach = IPAddress.IsLoopback(listen.Address) ? "any process on this machine" : "any process that reaches it";
             return options.ListenPeerUrls.Any(static peer => peer.IsSecure) || tls.HasCertificate || tls.RequiresClientCertificate
                 ? throw new SettingsException($"{Flag}={url} would bypass the peer TLS settings, because an Orleans client has the access of a member: listen on https://")
-                : IPAddress.IsLoopback(listen.Address) ? []
-                : [$"{url} does not use TLS: any process that reaches it has full access. Listen for Orleans clients on https://, and set --peer-trusted-ca-file"];
+                : [$"{Flag}={url} does not use TLS: {reach} has full access, even with authentication enabled. {TlsRemedy}"];
         }
 
         return tls is { CertificateFile: not null, KeyFile: not null, TrustedCaFile: not null } && (tls.ClientCertificateFile is null) == (tls.ClientKeyFile is null) ? []
