@@ -86,8 +86,17 @@ public sealed class RaftLogTests : IDisposable
         using var restarted = Open();
         Assert.Equal(("1, 2, 3", 3, 4), ($"{restarted.Voters}", restarted.CommitIndex, restarted.PendingVoterChange));
         Assert.Throws<InvalidOperationException>(() => restarted.TryPropose(Voters(1, 2)));
+    }
 
-        static RaftEntry Voters(params ulong[] ids) => new(1, EntryKind.Voters, new VoterSet(ids).Encode());
+    [Fact]
+    public async Task A_follower_that_accepts_a_voter_change_puts_the_previous_one_in_force()
+    {
+        using var log = Open();
+        await log.Bootstrap(new VoterSet([1, 2, 3]));
+        await log.Accept(2, [Voters(1, 2, 3, 4), Voters(1, 2, 3, 4, 5)]);
+        Assert.Equal(("1, 2, 3, 4", 2), ($"{log.Voters}", log.CommitIndex));
+        await log.Accept(4, [Voters(2, 3, 4, 5)]);
+        Assert.Equal(("1, 2, 3, 4, 5", 3), ($"{log.Voters}", log.CommitIndex));
     }
 
     [Fact]
@@ -116,6 +125,8 @@ public sealed class RaftLogTests : IDisposable
     }
 
     public void Dispose() => Directory.Delete(_directory, recursive: true);
+
+    private static RaftEntry Voters(params ulong[] ids) => new(1, EntryKind.Voters, new VoterSet(ids).Encode());
 
     private RaftLog Open() => new(replay => SegmentLog.Open(
         new SegmentLogOptions { Directory = _directory, SegmentBytes = 32 << 10, MaxRecordBytes = 4 << 10 }, after: null, replay, NullLogger.Instance));

@@ -80,6 +80,7 @@ public sealed class RequestTests
 
         // The library receives its voters when the node starts.
         Assert.Equal(PreVoteResult.RejectedByFollower, (await voter.PreVoteAsync(1, 1, 1, Stop)).Value);
+        Assert.False((await voter.VoteAsync(2, 1, 1, Stop)).Value);
         await node.Start(isAlone: false, isNew: false, Stop);
         await Assert.ThrowsAnyAsync<OperationCanceledException>(() => voter.PreVoteAsync(1, 1, 1, new CancellationToken(canceled: true)));
         Assert.Empty(transport.Sent);

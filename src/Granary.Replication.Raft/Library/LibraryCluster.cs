@@ -39,9 +39,7 @@ internal sealed class LibraryCluster : RaftCluster<Peer>
     public MemberProgress Progress { get; } = new();
 
     /// <summary>False while the library's member list lags the log. A candidate could otherwise lag by two voter changes, and win with a disjoint quorum.</summary>
-    public bool MayCampaign => HasCurrentVoters && MayVoteForItself;
-
-    public bool MayVoteForItself => !_promise.IsInForce;
+    public bool MayCampaign => HasCurrentVoters && !_promise.IsInForce;
 
     protected override ILogger Logger => _logger;
 

@@ -62,7 +62,10 @@ internal sealed class Peer(LibraryCluster cluster, RaftLog log, ulong memberId, 
 
     public async Task<Result<bool>> VoteAsync(long term, long lastLogIndex, long lastLogTerm, CancellationToken token)
     {
-        var response = link is null ? new RaftResponse(term, cluster.MayVoteForItself) : await Send(new RaftRequest.Vote(options.MemberId, term, lastLogIndex, lastLogTerm), token);
+        // Checked again, because the voters may have changed since the pre-vote.
+        var response = !cluster.MayCampaign ? new RaftResponse(term, IsAccepted: false)
+            : link is null ? new RaftResponse(term, IsAccepted: true)
+            : await Send(new RaftRequest.Vote(options.MemberId, term, lastLogIndex, lastLogTerm), token);
         return new() { Term = response.Term, Value = response.IsAccepted };
     }
 

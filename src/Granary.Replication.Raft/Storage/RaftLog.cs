@@ -255,6 +255,13 @@ public sealed class RaftLog : IDisposable
                 }
             }
 
+            // A request can carry two voter changes with a commit index from before both. The second proves that the first is committed.
+            if (entries.Any(static entry => entry.Kind == EntryKind.Voters)
+                && VoterChanges(_commitIndex, first + entries.Count - 1).SkipLast(1).LastOrDefault() is not 0 and var committed)
+            {
+                return Task.WhenAll(Flush(), Commit(committed, CancellationToken.None).AsTask());
+            }
+
             // Even a heartbeat acknowledges the entry before it, which this member may have staged as a leader.
             return _safeguards.HasFlag(Safeguards.FollowerFlush) ? Flush() : Task.CompletedTask;
         }
