@@ -57,6 +57,17 @@ internal readonly record struct GroupHeader(uint BodyCrc, long FirstIndex, int B
         BinaryPrimitives.WriteUInt32LittleEndian(group, Crc32C.Continue(seed, group[BodyCrcOffset..Bytes]));
     }
 
+    /// <summary>
+    /// Writes the flush marker: a valid header with a wrong body checksum. To a reader it is a torn group, so it adds nothing to the log,
+    /// but proves that the records before <paramref name="nextIndex"/> were durable.
+    /// </summary>
+    public static void SealFlushMarker(Span<byte> marker, uint seed, long nextIndex)
+    {
+        Seal(marker, seed, nextIndex, bodyBytes: 0, records: 0);
+        marker[BodyCrcOffset] ^= 0xff;
+        BinaryPrimitives.WriteUInt32LittleEndian(marker, Crc32C.Continue(seed, marker[BodyCrcOffset..Bytes]));
+    }
+
     /// <summary>Reads a header of the log with this <paramref name="seed"/>, of a group that fits into <paramref name="space"/>.</summary>
     public static bool TryRead(ReadOnlySpan<byte> bytes, uint seed, long space, out GroupHeader header)
     {

@@ -12,4 +12,7 @@ public sealed class LogDamagedException(string file, long offset, string damage,
 
     /// <summary>The offset in <see cref="File"/> of the first invalid unit.</summary>
     public long Offset { get; } = offset;
+
+    /// <summary>What is wrong there.</summary>
+    public string Damage { get; } = damage;
 }

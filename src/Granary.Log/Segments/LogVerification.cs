@@ -6,7 +6,7 @@ namespace Granary.Log.Segments;
 /// It depends on two write-ordering invariants: a group is written only after the previous one has been flushed, and a segment gets its
 /// name only after all earlier records and its own header have been flushed. So the first invalid group is the torn tail of an
 /// unacknowledged write if it is in the last segment and no header of a later group follows it. Otherwise it is damage to acknowledged
-/// data. Damage to the very last group is indistinguishable from a torn tail, unless the clean shutdown marker follows.
+/// data. For the very last group, that later header is the flush marker or the clean shutdown marker.
 /// </para>
 /// </summary>
 internal static class LogVerification

@@ -5,7 +5,7 @@ namespace Granary.Log.Segments;
 /// <see cref="LastIndex"/> and <see cref="AppendedBytes"/>.
 /// </summary>
 /// <remarks>
-/// Every write is flushed before the next one starts. Recovery depends on that: only the last group can be torn, and the existence of a
+/// Every group is flushed before the next one starts. Recovery depends on that: only the last group can be torn, and the existence of a
 /// segment proves that all earlier records were durable. After an exception the state on disk is unknown, and the writer must not be used.
 /// </remarks>
 internal sealed class SegmentWriter(Guid logId, string directory, ILogFiles files, SegmentList segments, SpareSegments spares) : IDisposable
@@ -43,6 +43,11 @@ internal sealed class SegmentWriter(Guid logId, string directory, ILogFiles file
         _tailOffset = found.TailOffset;
         _lastIndex = found.LastIndex;
         _endsWithShutdownMarker = found.EndedOrderly;
+        if (!found.EndedOrderly && found.TailOffset > SegmentHeader.Bytes)
+        {
+            MarkFlushed();
+        }
+
         _appendedBytes = LogVerification.Replay(found, files, after, replay);
     }
 
@@ -55,6 +60,7 @@ internal sealed class SegmentWriter(Guid logId, string directory, ILogFiles file
         }
 
         Write(buffer.Seal(group, _seed, _lastIndex + 1), group.Records);
+        MarkFlushed();
     }
 
     /// <summary>Appends the clean shutdown marker, an empty group, unless the log already ends with one.</summary>
@@ -99,6 +105,15 @@ internal sealed class SegmentWriter(Guid logId, string directory, ILogFiles file
     }
 
     public void Dispose() => _current?.Dispose();
+
+    // Without the marker, damage to the last group would look like a torn write, and acknowledged records would be dropped. It needs no
+    // flush of its own: the next group overwrites it, and otherwise the system writes it back.
+    private void MarkFlushed()
+    {
+        Span<byte> marker = stackalloc byte[GroupHeader.Bytes];
+        GroupHeader.SealFlushMarker(marker, _seed, _lastIndex + 1);
+        _current!.Write(marker, _tailOffset);
+    }
 
     private void Write(ReadOnlySpan<byte> group, int records)
     {

@@ -38,7 +38,8 @@ public sealed class RaftDirectory(string path)
     public long Check()
     {
         ReadIdentity();
-        return SegmentLogCheck.Run(JournalIn(path), null, static (_, record) => JournalFrame.Decode(record))?.Replayed ?? throw JournalMissing();
+        var journal = ReadJournal(() => SegmentLogCheck.Run(JournalIn(path), null, static (_, record) => JournalFrame.Decode(record)));
+        return journal?.Replayed ?? throw JournalMissing();
     }
 
     internal MemberRow? ReadAddedMember() => HasAddedMember ? Read(AddedMemberPath, MemberRow.Parser) : null;
@@ -79,8 +80,24 @@ public sealed class RaftDirectory(string path)
         File.Delete(AddedMemberPath);
         var directory = JournalIn(path);
         return Directory.Exists(directory) && Directory.EnumerateFiles(directory).Any(static file => System.IO.Path.GetFileName(file) != DirectoryLock.FileName)
-            ? new RaftLog(replay => SegmentLog.Open(journal(directory), after: null, replay, logger))
+            ? ReadJournal(() => new RaftLog(replay => SegmentLog.Open(journal(directory), after: null, replay, logger)))
             : throw JournalMissing();
+    }
+
+    // The remedy for other logs, an older copy of the file, would make a voter forget its promises.
+    private static T ReadJournal<T>(Func<T> read)
+    {
+        try
+        {
+            return read();
+        }
+        catch (LogDamagedException damaged)
+        {
+            throw new InvalidDataException(
+                $"{damaged.File} is damaged at offset {damaged.Offset} ({damaged.Damage}), so this member has lost its votes or entries: " +
+                "remove it from its cluster, and add it again with an empty data directory",
+                damaged);
+        }
     }
 
     private static string JournalIn(string directory) => System.IO.Path.Combine(directory, JournalName);
