@@ -21,7 +21,8 @@ internal static class PostgresMembers
     public static RegisteredMember Join(PostgresSession session, PostgresDatabase database, RegisteredMember member) => Change(session, database, members =>
     {
         ClusterVersion.Require(PostgresSchema.ReadClusterVersion(session, database));
-        var known = members.FirstOrDefault(one => one.Name == member.Name) ?? members.FirstOrDefault(one => one.Name.Length == 0 && one.PeerUrls.Intersect(member.PeerUrls).Any());
+        var known = members.FirstOrDefault(one => one.Name == member.Name)
+            ?? members.FirstOrDefault(one => one.Name.Length == 0 && UrlComparer.Overlap(one.PeerUrls, member.PeerUrls));
         return session.Sql(
             $"""
             INSERT INTO {database.Members} ({Columns}) VALUES ($1, $2, $3, $4, $5, $6, false, $7, $8)
@@ -99,7 +100,7 @@ internal static class PostgresMembers
         members.FirstOrDefault(member => member.Id == id) ?? throw new EtcdException(EtcdError.MemberNotFound);
 
     private static bool AreTaken(IReadOnlyList<RegisteredMember> members, ulong id, IReadOnlyList<string> urls) =>
-        members.Where(member => member.Id != id).SelectMany(static member => member.PeerUrls).Intersect(urls).Any();
+        members.Any(member => member.Id != id && UrlComparer.Overlap(member.PeerUrls, urls));
 
     private static RegisteredMember Member(NpgsqlDataReader row) => new(
         (ulong)row.GetInt64(0), row.GetString(1), row.GetFieldValue<string[]>(2), row.GetFieldValue<string[]>(3), row.GetString(4), row.GetString(5), row.GetBoolean(6))

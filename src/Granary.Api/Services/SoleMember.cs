@@ -32,7 +32,7 @@ internal sealed class SoleMember(Replica replica, ICommitLog log, LocalMember me
     {
         lock (_gate)
         {
-            EtcdException.ThrowIf(peerUrls.Intersect(PeerUrls).Any() ? EtcdError.PeerUrlExists : null);
+            EtcdException.ThrowIf(UrlComparer.Overlap(peerUrls, PeerUrls) ? EtcdError.PeerUrlExists : null);
             EtcdException.ThrowIf(isLearner && options.MaxLearners == 0 ? EtcdError.TooManyLearners : null);
             EtcdException.ThrowIf(_added is null ? null : EtcdError.Stopped);
             var added = new RegisteredMember(RandomId.New(), "", [.. peerUrls], [], "", "", isLearner);

@@ -12,8 +12,10 @@ internal static class RemovedMember
     public static void Refuse(DataDirectory directory, ServerOptions options, IReadOnlyList<RegisteredMember> members)
     {
         // The added member has this name if the process joined as it and was killed before it recorded the new ID.
-        if (directory.MemberId is { } id && !members.Any(
-            member => member.Id == id || ((member.Name.Length == 0 || member.Name == options.Name) && member.PeerUrls.Intersect(options.AdvertisedPeerUrls).Any())))
+        bool IsAddedAgain(RegisteredMember member) =>
+            (member.Name.Length == 0 || member.Name == options.Name) && UrlComparer.Overlap(member.PeerUrls, options.AdvertisedPeerUrls);
+
+        if (directory.MemberId is { } id && !members.Any(member => member.Id == id || IsAddedAgain(member)))
         {
             throw new SettingsException(
                 $"the member {id:x} has been permanently removed from the cluster. To rejoin, run `etcdctl member add {options.Name} " +

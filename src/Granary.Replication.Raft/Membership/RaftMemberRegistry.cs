@@ -99,5 +99,5 @@ internal sealed class RaftMemberRegistry(RaftMember member) : IMemberRegistry
     private static MemberRow Find(ClusterState state, ulong id) => state.Find(id) ?? throw new EtcdException(EtcdError.MemberNotFound);
 
     private static bool AreTaken(ClusterState state, ulong id, IReadOnlyList<string> urls) =>
-        state.Members.Where(row => row.Id != id).SelectMany(static row => row.PeerUrls).Intersect(urls).Any();
+        state.Members.Any(row => row.Id != id && UrlComparer.Overlap(row.PeerUrls, urls));
 }

@@ -58,6 +58,7 @@ public static partial class Founding
 
         var own = options.InitialCluster.StateOf(store is null ? 0 : ReplicaCopy.Fingerprint(store));
         var ownId = options.InitialCluster.IdOf(options.Name);
+        var ownUrls = options.PeerUrls.Concat(options.InitialCluster.UrlsOf(options.Name)).ToList();
         if (store is not null && (ReplicaCopy.StateOf(store) is not { AppliedIndex: 0 } || (own.HasOrigin && options.IsJoining)))
         {
             throw new EngineFailedException(
@@ -68,7 +69,7 @@ public static partial class Founding
         {
             var (found, failure) = await Discover(options, cancellationToken);
             var cluster = found?.Cluster;
-            var row = cluster?.Members.FirstOrDefault(row => row.PeerUrls.Intersect(options.PeerUrls).Any());
+            var row = cluster?.Members.FirstOrDefault(row => UrlComparer.Overlap(row.PeerUrls, ownUrls));
 
             // A founder checks only the cluster that it would found. A witness has no data to derive that cluster's ID from.
             var isRelated = options.IsJoining || cluster?.ClusterId == own.ClusterId

@@ -21,7 +21,9 @@ public sealed record InitialCluster(IReadOnlyList<(string Name, IReadOnlyList<st
         var entries = text.Split(',', StringSplitOptions.RemoveEmptyEntries | StringSplitOptions.TrimEntries)
             .Select(entry => entry.Split('=', 2, StringSplitOptions.TrimEntries) is [var name, var url] ? (Name: name, Url: normalizeUrl(url)) : throw new FormatException($"\"{entry}\" is not NAME=URL"))
             .ToList();
-        return entries.CountBy(static entry => entry.Url).FirstOrDefault(static url => url.Value > 1).Key is { } duplicate
+        var shared = entries.GroupBy(static entry => entry.Url, UrlComparer.Instance)
+            .FirstOrDefault(static same => same.DistinctBy(static entry => entry.Name).Count() > 1 || same.Distinct().Count() < same.Count());
+        return shared?.Key is { } duplicate
             ? throw new FormatException($"{duplicate} occurs twice: each member needs its own peer URL")
             : new InitialCluster([.. entries.GroupBy(static entry => entry.Name, static entry => entry.Url).Select(static member => (member.Key, (IReadOnlyList<string>)[.. member]))]);
     }
@@ -30,12 +32,14 @@ public sealed record InitialCluster(IReadOnlyList<(string Name, IReadOnlyList<st
     public string? ObjectionTo(string name, IReadOnlyList<string> peerUrls) => Members.FirstOrDefault(member => member.Name == name).Urls switch
     {
         null => $"couldn't find local name \"{name}\" in the initial cluster configuration",
-        var urls when !urls.ToHashSet().SetEquals(peerUrls) =>
+        var urls when !UrlComparer.ResolveAlike(urls, peerUrls) =>
             $"--initial-cluster has {string.Join(',', urls.Select(url => $"{name}={url}"))} but missing from --initial-advertise-peer-urls={string.Join(',', peerUrls)}",
         _ => null,
     };
 
-    internal ulong IdOf(string name) => IdOf(Members.First(member => member.Name == name).Urls);
+    internal ulong IdOf(string name) => IdOf(UrlsOf(name));
+
+    internal IReadOnlyList<string> UrlsOf(string name) => Members.First(member => member.Name == name).Urls;
 
     /// <param name="origin">The fingerprint of the initial data, or 0 for none. It is a part of the cluster ID, so founders with different data reject each other.</param>
     internal ClusterState StateOf(ulong origin)
