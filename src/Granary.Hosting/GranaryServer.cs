@@ -233,6 +233,7 @@ internal sealed partial class GranaryServer : IAsyncDisposable
             }
 
             PeerTls.SecureGateway(builder.Services, options, loggers);
+            IReadOnlyList<string> earlierSilos = [];
             if (storage.Cluster is { } engine)
             {
                 var tls = storage.PeerTls;
@@ -245,8 +246,11 @@ internal sealed partial class GranaryServer : IAsyncDisposable
 
                 var name = await engine.WhenAvailable(engine.ReadClusterName, loggers.CreateLogger<ClusterJoin>(), cancellationToken);
                 builder.Services.Configure<ClusterOptions>(cluster => (cluster.ClusterId, cluster.ServiceId) = (name, "granary"));
+                earlierSilos = await engine.WhenAvailable(
+                    () => engine.ReadSiloAddresses(cancellationToken), loggers.CreateLogger<ClusterJoin>(), cancellationToken);
             }
 
+            SiloIdentity.AddTo(builder.Services, earlierSilos);
             if (configureSilo is not null)
             {
                 // Last, so that the application's services find everything running when they start.
@@ -255,10 +259,15 @@ internal sealed partial class GranaryServer : IAsyncDisposable
 
             app = await WebComposition.Assemble(builder);
         }
-        catch
+        catch (Exception exception)
         {
             storage.Dispose();
             diagnostics.Dispose();
+            if (exception is EngineFailedException failed)
+            {
+                throw new SettingsException(ServerStorage.Describe(failed, options));
+            }
+
             throw;
         }
 

@@ -139,8 +139,10 @@ internal sealed partial class PostgresMembershipTable : IMembershipTable
             {
                 var (etag, entry) = (row.GetInt64(1).ToString(CultureInfo.InvariantCulture), Decode(row.GetString(2)));
 
-                // Only the age of the heartbeat is used, so the clocks of the members need not agree.
-                entry.IAmAliveTime = DateTime.UtcNow - row.GetFieldValue<TimeSpan>(3);
+                // Only the age of the heartbeat is used, so the clocks of the members need not agree. A time in the future is from
+                // before a clock was set back, and must not make a dead silo seem alive. Orleans counts the start as a heartbeat.
+                entry.IAmAliveTime = DateTime.UtcNow - row.GetFieldValue<TimeSpan>(3).Duration();
+                entry.StartTime = entry.StartTime < entry.IAmAliveTime ? entry.StartTime : entry.IAmAliveTime;
                 rows.Add(Tuple.Create(entry, etag));
             }
         }

@@ -93,6 +93,14 @@ public sealed class RaftEngine : IClusterEngine, IReplicaSource
 
     public Task<string> ReadClusterName() => Task.FromResult($"raft-{ClusterId:x}");
 
+    public async Task<IReadOnlyList<string>> ReadSiloAddresses(CancellationToken cancellationToken)
+    {
+        // The registration waits for a leader, and logs why there is none.
+        await _member.Registered.WaitAsync(cancellationToken);
+        var state = (await _member.State.Read()).Cluster;
+        return [.. state.Silos.Select(static silo => silo.Address), .. state.Members.Select(static row => row.Silo)];
+    }
+
     public void AddMembershipTable(IServiceCollection services) =>
         services.AddSingleton<IMembershipTable>(provider => ActivatorUtilities.CreateInstance<RaftMembershipTable>(provider, _member));
 

@@ -24,6 +24,10 @@ public interface IClusterEngine : IDisposable
     /// <inheritdoc cref="IMemberRegistry.List" path="/exception"/>
     Task<string> ReadClusterName();
 
+    /// <summary>Returns the address of every silo that the cluster remembers, dead or alive. Some may be empty.</summary>
+    /// <inheritdoc cref="IMemberRegistry.List" path="/exception"/>
+    Task<IReadOnlyList<string>> ReadSiloAddresses(CancellationToken cancellationToken);
+
     /// <summary>Registers the engine's implementation of Orleans' membership table.</summary>
     void AddMembershipTable(IServiceCollection services);
 
