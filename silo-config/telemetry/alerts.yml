@@ -56,6 +56,13 @@ groups:
           summary: "{{ $labels.instance }} is {{ $value }} records behind the leader."
           description: "Its linearizable reads are slow, and its serializable reads are stale. Check its CPU, its disk and the network to the leader."
 
+      - alert: GranaryWitnessLogFilling
+        expr: max by (job, member) (granary_raft_witness_log_bytes / granary_raft_witness_log_limit_bytes) > 0.5
+        labels: { severity: critical }
+        annotations:
+          summary: "The log of witness {{ $labels.member }} is {{ $value | humanizePercentage }} full."
+          description: "It keeps the writes that a full member lacks. When it is full, writes are rejected. Start or remove that member, or raise --witness-log-bytes."
+
       - alert: GranarySlowFlush
         expr: histogram_quantile(0.99, rate(granary_log_flush_duration_seconds_bucket[5m])) > 0.1
         for: 10m

@@ -43,6 +43,7 @@ internal static class ApiRegistration
         services.AddSingleton<Keyspace>();
         services.AddSingleton<Alarms>();
         services.AddSingleton<HealthProbe>();
+        services.AddSingleton<IHealthProbe>(static provider => provider.GetRequiredService<HealthProbe>());
 
         services.AddSingleton<RequestSize>();
         services.AddSingleton<KvService>();

@@ -13,7 +13,6 @@ using Granary.Hosting.Listening;
 using Granary.Hosting.Logging;
 using Granary.Hosting.Membership;
 using Granary.Hosting.OrleansClients;
-using Granary.Hosting.Tls;
 using Granary.Replication.Engines;
 using Granary.Replication.Raft;
 using Granary.Replication.Roles;
@@ -227,11 +226,7 @@ internal sealed partial class GranaryServer : IAsyncDisposable
             var simple = new SimpleTokens(options.AuthTokenTtl, TimeProvider.System);
             builder.Services.AddSingleton<ITokens>(options.Jwt is { } jwt ? new JwtTokens(jwt, TimeProvider.System, loggers.CreateLogger<JwtTokens>()) : simple);
             builder.Services.AddSingleton<ISessions>(simple);
-            if (UsesTls(options))
-            {
-                builder.Services.AddSingleton(Secured(options.Tls.HasCertificate ? options.Tls : SelfSigned(options), loggers));
-            }
-
+            WebComposition.AddTls(builder.Services, options, loggers);
             PeerTls.SecureGateway(builder.Services, options, loggers);
             IReadOnlyList<string> earlierSilos = [];
             if (storage.Cluster is { } engine)
@@ -373,16 +368,6 @@ internal sealed partial class GranaryServer : IAsyncDisposable
             throw new SettingsException($"--audit-log: {target} cannot be written: {SystemErrors.OfFile(exception, target)}");
         }
     }
-
-    private static bool UsesTls(ServerOptions options) => options.AllListenUrls.Any(static url => url.IsSecure);
-
-    private static ServerTls Secured(TlsOptions options, ILoggerFactory loggers) => new(options, TimeProvider.System, loggers.CreateLogger<ServerTls>());
-
-    /// <summary>The TLS settings with a self-signed certificate, which is kept in the data directory. That must be open.</summary>
-    private static TlsOptions SelfSigned(ServerOptions options) =>
-        options.Engine == Engine.Memory ? throw new SettingsException(
-            "--auto-tls keeps its certificate in the data directory, which --engine=memory does not have: set --cert-file and --key-file")
-        : AutoCertificate.Use(options.Tls, DataDirectory.CertificatesIn(options.EffectiveDataDirectory), options.AllListenUrls);
 
     private static async Task<ServerStorage> OpenStorage(
         ServerOptions options, Diagnostics diagnostics, CancellationToken cancellationToken)

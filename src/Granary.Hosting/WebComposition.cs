@@ -5,6 +5,7 @@ using Granary.Gateway;
 using Granary.Gateway.PlainKeys;
 using Granary.Grains.Replication;
 using Granary.Hosting.Configuration;
+using Granary.Hosting.Data;
 using Granary.Hosting.GrpcTransport;
 using Granary.Hosting.Health;
 using Granary.Hosting.Http;
@@ -27,19 +28,16 @@ namespace Granary.Hosting;
 /// <summary>Composes the web application: listeners, services and the HTTP handlers.</summary>
 internal static class WebComposition
 {
-    /// <summary>All that needs no storage yet.</summary>
-    public static WebApplicationBuilder Prepare(ServerOptions options, PeerEndpoint? peer, GatewayPort? gateway, ServerRestart restart, IMeterFactory meters, bool isProgram)
+    /// <summary>Starts an application with logging, metrics and the listeners.</summary>
+    public static WebApplicationBuilder CreateBuilder(ServerOptions options, IMeterFactory meters)
     {
         var builder = WebApplication.CreateEmptyBuilder(new WebApplicationOptions { ApplicationName = "granary" });
-
         builder.Services.AddSingleton<IHostLifetime, NoLifetime>();
-        if (isProgram)
-        {
-            // Notifies systemd of readiness and shutdown. The configured log format is kept.
-            builder.Services.AddSystemd();
-            builder.Services.AddSingleton<ISystemdNotifier, RestartingNotifier>();
-        }
-
+        var bound = new BoundUrls();
+        builder.Services.AddSingleton(bound);
+        builder.Services.AddSingleton<IBoundPorts>(bound);
+        builder.Services.AddSingleton<TrafficCounter>();
+        builder.Services.AddSingleton(new ConnectionBound(options.MaxConnections, ConnectionBound.MaxSilentConnections));
         LogOutput.Configure(builder.Logging, options.LogLevel, options.LogFormat);
         HandshakeAttempt.CaptureFailures(builder.Logging);
         builder.WebHost.UseKestrelCore().ConfigureKestrel(kestrel => Listeners.Configure(kestrel, options));
@@ -49,6 +47,34 @@ internal static class WebComposition
 
         // Before the silo, so that measurements from its grains' activation are recorded.
         builder.Services.AddGranaryMetrics(meters);
+        return builder;
+    }
+
+    /// <summary>Adds the certificate if a listener needs one. A self-signed one is kept in the data directory, which must be open.</summary>
+    public static void AddTls(IServiceCollection services, ServerOptions options, ILoggerFactory loggers)
+    {
+        if (options.AllListenUrls.Any(static url => url.IsSecure))
+        {
+            var tls = options.Tls.HasCertificate ? options.Tls
+                : options.Engine == Engine.Memory ? throw new SettingsException(
+                    "--auto-tls keeps its certificate in the data directory, which --engine=memory does not have: " +
+                    "set --cert-file and --key-file")
+                : AutoCertificate.Use(options.Tls, DataDirectory.CertificatesIn(options.EffectiveDataDirectory), options.AllListenUrls);
+            services.AddSingleton(new ServerTls(tls, TimeProvider.System, loggers.CreateLogger<ServerTls>()));
+        }
+    }
+
+    /// <summary>All that needs no storage yet.</summary>
+    public static WebApplicationBuilder Prepare(ServerOptions options, PeerEndpoint? peer, GatewayPort? gateway, ServerRestart restart, IMeterFactory meters, bool isProgram)
+    {
+        var builder = CreateBuilder(options, meters);
+        if (isProgram)
+        {
+            // Notifies systemd of readiness and shutdown. The configured log format is kept.
+            builder.Services.AddSystemd();
+            builder.Services.AddSingleton<ISystemdNotifier, RestartingNotifier>();
+        }
+
         BackupService.AddTo(builder.Services, options);
         builder.UseOrleans(silo => silo.UseGranary(options, peer, gateway));
         if (options.IsCluster)
@@ -73,11 +99,6 @@ internal static class WebComposition
         builder.Services.AddSingleton<IClusterGrowth>(new ClusterGrowth(options, restart, isProgram));
         builder.Services.AddSingleton(restart);
         builder.Services.AddSingleton(options);
-        var bound = new BoundUrls();
-        builder.Services.AddSingleton(bound);
-        builder.Services.AddSingleton<IBoundPorts>(bound);
-        builder.Services.AddSingleton<TrafficCounter>();
-        builder.Services.AddSingleton(new ConnectionBound(options.MaxConnections, ConnectionBound.MaxSilentConnections));
         if (isProgram)
         {
             // This service forces garbage collections, a decision that an embedding application makes for itself.

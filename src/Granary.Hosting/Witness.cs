@@ -32,34 +32,29 @@ internal static partial class Witness
         }
 
         using var held = DirectoryLock.Take(directory.Path);
-        using var engine = await Join(options, directory, diagnostics.Loggers, cancellationToken);
+        try
+        {
+            await Vote(options, directory, diagnostics, cancellationToken);
+        }
+        catch (EngineFailedException failed)
+        {
+            throw new SettingsException(ServerStorage.Describe(failed, options));
+        }
+    }
+
+    private static async Task Vote(ServerOptions options, DataDirectory directory, Diagnostics diagnostics, CancellationToken cancellationToken)
+    {
+        var (loggers, logger) = (diagnostics.Loggers, diagnostics.Loggers.CreateLogger("Granary"));
+        var settings = RaftSettings.ForEngine(options, directory.Raft, PeerTls.Of(options, loggers));
+        using var engine = await RaftEngine.Start(settings, store: null, loggers, cancellationToken);
+        await using var monitoring = await WitnessMonitoring.Start(options, engine, diagnostics.Meters, loggers, cancellationToken);
+        engine.WaitUntilJoined(cancellationToken);
         LogReady(logger, ProductVersion.Granary, engine.MemberId, engine.Place);
         new SystemdNotifier().Notify(ServiceState.Ready);
         await ((Task)engine.Failed).WaitAsync(cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         if (engine.Failed.IsCompleted)
         {
             throw new ServerFailedException($"exiting: {await engine.Failed}");
-        }
-    }
-
-    private static async Task<RaftEngine> Join(ServerOptions options, DataDirectory directory, ILoggerFactory loggers, CancellationToken cancellationToken)
-    {
-        RaftEngine? engine = null;
-        try
-        {
-            engine = await RaftEngine.Start(RaftSettings.ForEngine(options, directory.Raft, PeerTls.Of(options, loggers)), store: null, loggers, cancellationToken);
-            engine.WaitUntilJoined(cancellationToken);
-            return engine;
-        }
-        catch (Exception exception)
-        {
-            engine?.Dispose();
-            if (exception is EngineFailedException failed)
-            {
-                throw new SettingsException(ServerStorage.Describe(failed, options));
-            }
-
-            throw;
         }
     }
 

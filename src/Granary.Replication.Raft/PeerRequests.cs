@@ -12,16 +12,17 @@ internal sealed class PeerRequests(RaftMember member, RaftNode node)
     /// <returns>Null for a request that has no response.</returns>
     public async Task<PeerResponse?> Handle(ulong from, PeerRequest request, CancellationToken stopping)
     {
+        MessageChecks.Validate(request, member.Identity.Cluster.ClusterId, member.Log.MaxPayloadBytes);
         member.Leadership.LastReached.Note();
         if (request.Publication is { Last: { } last } publication)
         {
-            member.News.Publish(last.Index, last.Term, publication.ReplicatedIndex);
+            member.News.Publish(last.Index, last.Term, publication.ReplicatedIndex, publication.SecuredIndex);
 
             // Not awaited, because it may wait for the disk. The journal reports its own failure.
             _ = member.News.Deliver(stopping);
         }
 
-        return request.BodyCase switch
+        var response = request.BodyCase switch
         {
             // A request of a newer release also has no known body, and gets an empty response.
             PeerRequest.BodyOneofCase.None => request.Publication is null ? new PeerResponse() : null,
@@ -31,6 +32,8 @@ internal sealed class PeerRequests(RaftMember member, RaftNode node)
             PeerRequest.BodyOneofCase.Chunk => new PeerResponse { Chunk = await member.Sender.Read(from, request.Chunk) },
             _ => await Handle(RaftMessages.Decode(from, request)!, stopping),
         };
+        response?.WitnessLog = member.OwnWitnessLog;
+        return response;
     }
 
     private async Task<PeerResponse> Handle(RaftRequest request, CancellationToken stopping)
@@ -42,12 +45,9 @@ internal sealed class PeerRequests(RaftMember member, RaftNode node)
             member.OnHeartbeat?.Invoke(request.Term);
         }
 
-        if (request is RaftRequest.Append { Entries.Count: > 0 } append && member.Trimmer.IsOverfull)
+        if (request is RaftRequest.Append { Entries.Count: > 0 } append && member.Admission.Refuses(append))
         {
-            // The commit index is still needed: without it, a member that has restarted could apply and trim nothing.
-            await node.Handle(append with { Entries = [] }).WaitAsync(stopping);
-            member.News.Wake();
-            return new PeerResponse();
+            return RaftMessages.Encode(await Refuse(append, stopping));
         }
 
         var response = await node.Handle(request).WaitAsync(stopping);
@@ -63,6 +63,17 @@ internal sealed class PeerRequests(RaftMember member, RaftNode node)
         }
 
         return RaftMessages.Encode(response);
+    }
+
+    // The request still counts as a heartbeat: a leader that needs this member keeps its lease and retries, and the commit index arrives.
+    private async Task<RaftResponse> Refuse(RaftRequest.Append append, CancellationToken stopping)
+    {
+        var response = await node.Handle(append with { Entries = [] }).WaitAsync(stopping);
+        member.News.Wake();
+
+        // The leader retries immediately.
+        await Task.Delay(member.Options.Times.HeartbeatInterval / 2, stopping);
+        return response.IsAccepted ? response with { IsAccepted = false, LastPossibleMatch = append.PreviousIndex } : response;
     }
 
     private async Task<StateResult> Discover()

@@ -48,6 +48,12 @@ public sealed class RaftEngine : IClusterEngine, IReplicaSource
     /// <summary>Completes with the reason when the engine must be closed and opened again, because a snapshot has to replace the open replica.</summary>
     public Task<string> ReopenNeeded => _member.Outcome.ReopenNeeded;
 
+    /// <summary>Whether this member is the leader, or has received a request from one within the election timeout.</summary>
+    public bool HasLeader => _member.Leadership.Seat is not null || _member.News.LastRequest.IsWithin(_member.Options.Times.LeaseTime);
+
+    /// <summary>Whether the cluster has accepted this member, and its log currently matches the leader's.</summary>
+    public bool IsJoined => IsInTouch && (_member.Log.Voters.Ids.Contains(MemberId) || _member.Self is { IsLearner: true });
+
     /// <summary>Starts the member's Raft node. At the first start, that founds or joins a cluster.</summary>
     /// <param name="options">The member's settings.</param>
     /// <param name="store">Its store; null for a witness.</param>
@@ -118,8 +124,7 @@ public sealed class RaftEngine : IClusterEngine, IReplicaSource
 
     /// <summary>Waits until the cluster has accepted this member, and its log matches the leader's. This is all that a witness does at its start.</summary>
     /// <exception cref="EngineFailedException">The cluster does not accept this member.</exception>
-    public void WaitUntilJoined(CancellationToken cancellationToken) => WaitUntil(
-        () => IsInTouch && (_member.Log.Voters.Ids.Contains(MemberId) || _member.Self is { IsLearner: true }), cancellationToken);
+    public void WaitUntilJoined(CancellationToken cancellationToken) => WaitUntil(() => IsJoined, cancellationToken);
 
     /// <remarks>
     /// Only the leader can tell whether the log continues from the store, so this waits for it briefly, which saves a restart. It must not wait for long: the

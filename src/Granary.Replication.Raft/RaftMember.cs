@@ -35,13 +35,15 @@ internal sealed class RaftMember : IAsyncDisposable
             ElectionTimeoutOf = _gate.ElectionTimeoutOf,
             PreviousElectionTimeout = TimeSpan.FromMilliseconds(identity.ElectionTimeoutMilliseconds),
         };
-        Client = new PeerClient(_gate, options, logger);
+        Witnesses = new WitnessLogs(options.Times.RequestTimeout, logger);
+        Admission = new LogAdmission(log, News, options);
+        Client = new PeerClient(_gate, options, Witnesses.Record, logger);
         Transport = new NetworkTransport(Client, News);
         State = new ClusterStateClient(this);
         Leadership = new Leadership(this, logger);
         Sender = new ReplicaSender(Stored);
         Fetcher = new ReplicaFetcher(this, new SnapshotSpool(options.Directory.SnapshotPath), logger);
-        Trimmer = new LogTrimmer(this, logger);
+        Trimmer = new LogTrimmer(this);
     }
 
     public RaftEngineOptions Options { get; }
@@ -60,6 +62,9 @@ internal sealed class RaftMember : IAsyncDisposable
         get => _silo;
         set => _silo = value;
     }
+
+    /// <summary>What this member reports about its log; null if it is not a witness.</summary>
+    public WitnessLog? OwnWitnessLog => Options.IsWitness ? new() { Bytes = Log.SizeBytes, LimitBytes = Options.WitnessLogBytes } : null;
 
     public EngineOutcome Outcome { get; } = new();
 
@@ -87,6 +92,10 @@ internal sealed class RaftMember : IAsyncDisposable
 
     public LogTrimmer Trimmer { get; }
 
+    public LogAdmission Admission { get; }
+
+    public WitnessLogs Witnesses { get; }
+
     /// <summary>Receives the term of each request from a leader.</summary>
     public Action<long>? OnHeartbeat { get; set; }
 
@@ -103,7 +112,7 @@ internal sealed class RaftMember : IAsyncDisposable
 
         // The library logs each failed request, several times a second. The engine logs the changes that matter instead.
         var node = _node = await RaftNode.Start(Log, RaftOptions, Transport, Fetcher, NullLogger.Instance, cancellationToken);
-        Port.Start(new PeerServer(_gate, Options.Security, new PeerRequests(this, node).Handle, _logger).Serve);
+        Port.Start(new PeerServer(_gate, Options, new PeerRequests(this, node).Handle, _logger).Serve);
         _background.AddRange(
         [
             Registered = Outcome.Run(Register),
@@ -185,6 +194,10 @@ internal sealed class RaftMember : IAsyncDisposable
         {
             await Task.WhenAll(View.Latest.Members.Where(row => row.Id != Id && (row.HasStarted() || Log.Voters.Ids.Contains(row.Id))).Select(row => Client.StatusOf(row.Id, stopping)));
             Sender.Expire();
+            if (OwnWitnessLog is { } own)
+            {
+                Witnesses.Record(Id, own);
+            }
         }
         while (await timer.WaitForNextTickAsync(stopping));
     }

@@ -24,10 +24,21 @@ public static class RaftMetrics
             "granary_raft_member_lag",
             () => OfOthers(member, (seat, id) => Math.Max(0, member.Log.CommitIndex - seat.Term.MatchOf(id))),
             description: "On the leader: committed Raft entries that another member has not acknowledged in this term.");
+        meter.CreateObservableGauge(
+            "granary_raft_witness_log_bytes",
+            () => member.Witnesses.Current.Select(static report => Of(report.Member, report.Log.Bytes)),
+            description: "Size of the log of each witness that responds.");
+        meter.CreateObservableGauge(
+            "granary_raft_witness_log_limit_bytes",
+            () => member.Witnesses.Current.Select(static report => Of(report.Member, report.Log.LimitBytes)),
+            description: "Size of a witness's log at which the cluster rejects writes.");
     }
+
+    private static Measurement<long> Of(ulong member, long value) =>
+        new(value, new KeyValuePair<string, object?>("member", member.ToString("x", CultureInfo.InvariantCulture)));
 
     private static IEnumerable<Measurement<long>> OfOthers(RaftMember member, Func<LeaderSeat, ulong, long> value) => member.Leadership.Seat is not { } seat ? [] :
         from row in member.View.Known.Members
         where row.Id != member.Id
-        select new Measurement<long>(value(seat, row.Id), new KeyValuePair<string, object?>("member", row.Id.ToString("x", CultureInfo.InvariantCulture)));
+        select Of(row.Id, value(seat, row.Id));
 }

@@ -61,7 +61,9 @@ public sealed partial class MetricsTests
         {
             var asked = Metric().Matches(await File.ReadAllTextAsync(file, Stop)).Select(match => match.Value).Distinct().ToList();
             Assert.True(asked.Count > 10, $"{file} asks for nothing");
-            Assert.Empty(asked.Except(names));
+
+            // Only a cluster with a witness has these two. The Cluster suite reads them there.
+            Assert.Empty(asked.Except(names).Except(["granary_raft_witness_log_bytes", "granary_raft_witness_log_limit_bytes"]));
         }
     }
 

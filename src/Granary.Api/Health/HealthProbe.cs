@@ -13,6 +13,7 @@ namespace Granary.Api.Health;
 /// <summary>Determines this server's health: its alarms, and whether it can read and write.</summary>
 internal sealed class HealthProbe(
     Replica replica, ICommitLog log, ILeadership leadership, Alarms alarms, Keyspace keyspace, IHostApplicationLifetime lifetime, TimeProvider time)
+    : IHealthProbe
 {
     private static readonly TimeSpan ReadTimeout = TimeSpan.FromSeconds(5);
 
@@ -35,8 +36,21 @@ internal sealed class HealthProbe(
         new("non_learner", IsLiveness: false, _ => new(leadership.IsLearner ? "not a voting member" : null)),
     ];
 
-    /// <summary>The kinds of the active alarms.</summary>
-    public IEnumerable<AlarmType> Alarms => alarms.Active().Select(static alarm => alarm.Alarm).Distinct();
+    public async ValueTask<string?> Diagnose(IReadOnlyList<string?> excludedAlarms, bool serializable, CancellationToken cancellationToken)
+    {
+        foreach (var alarm in alarms.Active().Select(static active => active.Alarm))
+        {
+            var name = alarm switch { AlarmType.Nospace => "NOSPACE", AlarmType.Corrupt => "CORRUPT", _ => "UNKNOWN" };
+            if (!excludedAlarms.Contains(name))
+            {
+                return $"ALARM {name}";
+            }
+        }
+
+        return !serializable && !HasLeader ? "RAFT NO LEADER"
+            : await Read(serializable, cancellationToken) is { } error ? $"RANGE ERROR:{error}"
+            : null;
+    }
 
     /// <summary>Reads a key; returns the reason for a failure, or null.</summary>
     public async ValueTask<string?> Read(bool serializable, CancellationToken cancellationToken)

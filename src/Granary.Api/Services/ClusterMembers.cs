@@ -19,6 +19,8 @@ internal sealed class ClusterMembers(Replica replica, RoleLoop roles, IMemberReg
 
     public int Version => registry.Version;
 
+    public IEnumerable<string> Warnings => registry.Warnings;
+
     public async Task<IReadOnlyList<Member>> List(bool mustBeCurrent)
     {
         if (mustBeCurrent)

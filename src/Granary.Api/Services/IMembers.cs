@@ -9,6 +9,9 @@ internal interface IMembers
     /// <summary>The <see cref="Replication.Engines.ClusterVersion"/>.</summary>
     int Version { get; }
 
+    /// <inheritdoc cref="Replication.Engines.IMemberRegistry.Warnings"/>
+    IEnumerable<string> Warnings => [];
+
     /// <param name="mustBeCurrent">False if the last known list is acceptable while the registry is unavailable or slow.</param>
     Task<IReadOnlyList<Member>> List(bool mustBeCurrent);
 

@@ -67,6 +67,7 @@ internal sealed class MaintenanceService(
             status.Errors.Add(trouble);
         }
 
+        status.Errors.AddRange(members.Warnings);
         return Task.FromResult(status);
     }
 

@@ -25,6 +25,8 @@ internal sealed record RaftSettings
 
     public long LogBytes { get; init; } = RaftEngineOptions.DefaultLogBytes;
 
+    public long? WitnessLogBytes { get; init; }
+
     public bool NamesSeveralMembers => InitialCluster?.Split(',', StringSplitOptions.RemoveEmptyEntries | StringSplitOptions.TrimEntries)
         .DistinctBy(static member => member.Split('=')[0].Trim()).Count() > 1;
 
@@ -62,5 +64,6 @@ internal sealed record RaftSettings
         ForcesNewCluster = options.Raft.ForcesNewCluster,
         ChecksReconfiguration = options.Raft.ChecksReconfiguration,
         LogBytes = options.Raft.LogBytes,
+        WitnessLogBytes = options.Raft.WitnessLogBytes ?? 4 * Math.Max(options.Raft.LogBytes, RaftEngineOptions.DefaultLogBytes),
     };
 }

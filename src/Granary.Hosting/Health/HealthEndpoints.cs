@@ -2,13 +2,11 @@ using System.Text;
 using System.Text.Json;
 using Granary.Api.Health;
 using Granary.Gateway;
-using Granary.Protos;
-using Microsoft.Extensions.Primitives;
 
 namespace Granary.Hosting.Health;
 
 /// <summary>Serves /health, /livez and /readyz, and each check of the latter two as a path of its own.</summary>
-internal sealed class HealthEndpoints(HealthProbe probe, HealthMetrics metrics)
+internal sealed class HealthEndpoints(IHealthProbe probe, HealthMetrics metrics)
 {
     private const string Live = "/livez";
     private const string Ready = "/readyz";
@@ -37,7 +35,7 @@ internal sealed class HealthEndpoints(HealthProbe probe, HealthMetrics metrics)
         }
 
         var query = context.Request.Query;
-        var reason = await Reason(query["exclude"], query["serializable"] == "true", context.RequestAborted);
+        var reason = await probe.Diagnose(query["exclude"], query["serializable"] == "true", context.RequestAborted);
         metrics.Count(reason is null);
         if (reason is null)
         {
@@ -50,22 +48,6 @@ internal sealed class HealthEndpoints(HealthProbe probe, HealthMetrics metrics)
                 StatusCodes.Status503ServiceUnavailable,
                 $$"""{"health":"false","reason":"{{JsonEncodedText.Encode(reason)}}"}""" + "\n");
         }
-    }
-
-    private async ValueTask<string?> Reason(StringValues excluded, bool serializable, CancellationToken cancellationToken)
-    {
-        foreach (var alarm in probe.Alarms)
-        {
-            var name = alarm switch { AlarmType.Nospace => "NOSPACE", AlarmType.Corrupt => "CORRUPT", _ => "UNKNOWN" };
-            if (!excluded.Contains(name))
-            {
-                return $"ALARM {name}";
-            }
-        }
-
-        return !serializable && !probe.HasLeader ? "RAFT NO LEADER"
-            : await probe.Read(serializable, cancellationToken) is { } error ? $"RANGE ERROR:{error}"
-            : null;
     }
 
     private async Task ServeChecks(HttpContext context, string prefix, IEnumerable<HealthCheck> checks)

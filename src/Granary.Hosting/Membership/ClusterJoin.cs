@@ -61,9 +61,9 @@ internal sealed class ClusterJoin(
 
         if (options.InitialCorruptCheck && await comparison.Differing(ComparisonTimeout, cancellationToken) is var (revision, differing) && differing.Contains(self.Id))
         {
-            var (rebuilt, source) = options.Engine == Engine.Raft ? (directory.Store, "another member") : (options.EffectiveDataDirectory, "the database");
             throw new SettingsException(
-                $"{rebuilt} differs from the other members' replicas at revision {revision}: move that directory away and restart. The replica is then rebuilt from {source}");
+                $"{directory.Store} differs from the other members' replicas at revision {revision}: " +
+                "move that directory away and restart. The replica is then rebuilt");
         }
     }
 

@@ -79,7 +79,6 @@ internal static class MetricsExtensions
     {
         app.Use(static exporter => new BareNames(exporter).Serve);
         app.UseOpenTelemetryPrometheusScrapingEndpoint(Path);
-        ShowZeros(app.ApplicationServices);
     }
 
     /// <summary>Creates the instruments that observe the server and its process.</summary>
@@ -87,6 +86,7 @@ internal static class MetricsExtensions
     {
         services.GetRequiredService<ServerInstruments>();
         services.GetRequiredService<ProcessInstruments>();
+        ShowZeros(services);
     }
 
     /// <summary>Exports counters from startup, instead of only after their first increment.</summary>

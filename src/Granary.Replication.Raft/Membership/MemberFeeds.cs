@@ -22,10 +22,21 @@ internal sealed class MemberFeeds(RaftMember member, RaftTerm term, Cancellation
             }
         }
 
-        member.News.Publish(0, 0, replicated);
+        member.News.Publish(0, 0, replicated, SecuredIndex());
     }
 
     public async ValueTask DisposeAsync() => await Task.WhenAll(_feeds.Values);
+
+    // An entry survives the loss of any minority without the witnesses if a quorum of full voters has it, or all of them if they are fewer.
+    private long SecuredIndex()
+    {
+        var (commit, voters, state) = (member.Log.CommitIndex, member.Log.Voters.Ids, member.View.Known);
+        return voters.Where(id => state.Find(id) is not { IsWitness: true })
+            .Select(id => id == member.Id ? commit : Math.Min(commit, term.MatchOf(id)))
+            .OrderDescending()
+            .Take((voters.Count / 2) + 1)
+            .LastOrDefault();
+    }
 
     private async Task Feed(ulong id)
     {

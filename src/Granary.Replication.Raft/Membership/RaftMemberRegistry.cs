@@ -10,6 +10,8 @@ internal sealed class RaftMemberRegistry(RaftMember member) : IMemberRegistry
 {
     public int Version => member.View.Known.Version;
 
+    public IEnumerable<string> Warnings => member.Witnesses.Warnings;
+
     private ClusterStateClient State => member.State;
 
     public async Task<IReadOnlyList<RegisteredMember>> List()

@@ -5,7 +5,8 @@ using Microsoft.Extensions.Logging;
 namespace Granary.Replication.Raft.Network;
 
 /// <summary>Sends requests to other members. Concurrent requests use separate connections, so a snapshot never delays a heartbeat.</summary>
-internal sealed partial class PeerClient(PeerGate gate, RaftEngineOptions options, ILogger logger) : IDisposable
+internal sealed partial class PeerClient(PeerGate gate, RaftEngineOptions options, Action<ulong, WitnessLog> onWitnessLog, ILogger logger)
+    : IDisposable
 {
     private const int MaxIdleConnections = 4;
 
@@ -21,10 +22,16 @@ internal sealed partial class PeerClient(PeerGate gate, RaftEngineOptions option
         try
         {
             await connection.Send(request, cancellationToken);
-            var response = request.BodyCase == PeerRequest.BodyOneofCase.None ? null : await connection.Receive(PeerResponse.Parser, cancellationToken);
+            var response = request.BodyCase == PeerRequest.BodyOneofCase.None ? null
+                : await connection.Receive(PeerResponse.Parser, MessageLimits.OfResponseTo(request), cancellationToken);
             if (response is { Refusal: not Refusal.None })
             {
                 throw gate.Refused(response.Refusal, connection.Remote);
+            }
+
+            if (response?.WitnessLog is { } witnessLog)
+            {
+                onWitnessLog(member, witnessLog);
             }
 
             pool.Idle.Push(connection);

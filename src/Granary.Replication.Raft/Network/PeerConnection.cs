@@ -12,8 +12,6 @@ namespace Granary.Replication.Raft.Network;
 /// <summary>A connection between two members: a preface, the TLS handshake if any, and then messages with a length. It carries one request at a time.</summary>
 internal sealed class PeerConnection : IDisposable
 {
-    private const int MaxHelloBytes = 64 << 10;
-    private const int MaxMessageBytes = 1 << 30;
     private const int BufferBytes = 64 << 10;
 
     private readonly Socket _socket;
@@ -51,7 +49,7 @@ internal sealed class PeerConnection : IDisposable
             await stream.WriteAsync(PrefaceOf(security), cancellationToken);
             var connection = new PeerConnection(socket, security is null ? stream : await security.Connect(stream, AddressOf(socket), parsed.IdnHost, cancellationToken));
             await connection.Send(own, cancellationToken);
-            connection.Remote = await connection.Receive(Hello.Parser, MaxHelloBytes, cancellationToken);
+            await connection.ReceiveHello(cancellationToken);
             return connection;
         }
         catch
@@ -73,7 +71,7 @@ internal sealed class PeerConnection : IDisposable
         }
 
         var connection = new PeerConnection(socket, security is null ? stream : await security.Accept(stream, AddressOf(socket), cancellationToken));
-        connection.Remote = await connection.Receive(Hello.Parser, MaxHelloBytes, cancellationToken);
+        await connection.ReceiveHello(cancellationToken);
         return connection;
     }
 
@@ -87,17 +85,7 @@ internal sealed class PeerConnection : IDisposable
         ArrayPool<byte>.Shared.Return(frame);
     }
 
-    public ValueTask<T> Receive<T>(MessageParser<T> parser, CancellationToken cancellationToken)
-        where T : IMessage<T> => Receive(parser, MaxMessageBytes, cancellationToken);
-
-    public void Dispose() => _stream.Dispose();
-
-    private static byte[] PrefaceOf(IPeerSecurity? security) => [.. Preface, security is null ? (byte)0 : (byte)1];
-
-    private static IPEndPoint AddressOf(Socket socket) =>
-        (IPEndPoint)socket.RemoteEndPoint! is var remote && remote.Address.IsIPv4MappedToIPv6 ? new IPEndPoint(remote.Address.MapToIPv4(), remote.Port) : remote;
-
-    private async ValueTask<T> Receive<T>(MessageParser<T> parser, int maxBytes, CancellationToken cancellationToken)
+    public async ValueTask<T> Receive<T>(MessageParser<T> parser, int maxBytes, CancellationToken cancellationToken)
         where T : IMessage<T>
     {
         while (true)
@@ -108,7 +96,9 @@ internal sealed class PeerConnection : IDisposable
             {
                 if (size < 0 || size > maxBytes)
                 {
-                    throw new IOException("the other side is not a Granary member");
+                    throw new InvalidMessageException(Remote is null
+                        ? "the other side is not a Granary member"
+                        : $"it has {(uint)size} bytes, and the limit is {maxBytes}: all members need the same --max-request-bytes");
                 }
 
                 if (read.Buffer.Length >= sizeof(int) + size)
@@ -126,6 +116,22 @@ internal sealed class PeerConnection : IDisposable
             }
 
             _input.AdvanceTo(read.Buffer.Start, read.Buffer.End);
+        }
+    }
+
+    public void Dispose() => _stream.Dispose();
+
+    private static byte[] PrefaceOf(IPeerSecurity? security) => [.. Preface, security is null ? (byte)0 : (byte)1];
+
+    private static IPEndPoint AddressOf(Socket socket) =>
+        (IPEndPoint)socket.RemoteEndPoint! is var remote && remote.Address.IsIPv4MappedToIPv6 ? new IPEndPoint(remote.Address.MapToIPv4(), remote.Port) : remote;
+
+    private async Task ReceiveHello(CancellationToken cancellationToken)
+    {
+        Remote = await Receive(Hello.Parser, MessageLimits.HelloBytes, cancellationToken);
+        if (Remote.ElectionTimeoutMilliseconds is < 0 or > int.MaxValue)
+        {
+            throw new InvalidMessageException("the other side states an invalid election timeout");
         }
     }
 }

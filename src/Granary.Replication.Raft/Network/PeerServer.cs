@@ -6,18 +6,22 @@ namespace Granary.Replication.Raft.Network;
 
 /// <summary>Serves the connections of other members.</summary>
 /// <param name="gate">Admits them.</param>
-/// <param name="security">Secures them; null for none.</param>
+/// <param name="options">This member's settings.</param>
 /// <param name="handle">Handles a member's request, and returns null if it has no response.</param>
 /// <param name="logger">Logs unexpected failures.</param>
-internal sealed partial class PeerServer(PeerGate gate, IPeerSecurity? security, Func<ulong, PeerRequest, CancellationToken, Task<PeerResponse?>> handle, ILogger logger)
+internal sealed partial class PeerServer(
+    PeerGate gate, RaftEngineOptions options, Func<ulong, PeerRequest, CancellationToken, Task<PeerResponse?>> handle, ILogger logger)
 {
     private static readonly TimeSpan HandshakeTimeout = TimeSpan.FromSeconds(10);
+
+    private readonly int _maxRequestBytes = MessageLimits.OfRequest(options);
+    private readonly MessageThrottle _throttle = new();
 
     public async Task Serve(Socket socket, CancellationToken stopping)
     {
         using var handshake = CancellationTokenSource.CreateLinkedTokenSource(stopping);
         handshake.CancelAfter(HandshakeTimeout);
-        using var connection = await PeerConnection.Accept(socket, security, handshake.Token);
+        using var connection = await PeerConnection.Accept(socket, options.Security, handshake.Token);
         var other = connection.Remote;
         var refusal = other.MemberId == 0 ? Refusal.None : gate.Admit(other);
         await connection.Send(gate.NewHello(refusal), handshake.Token);
@@ -32,7 +36,7 @@ internal sealed partial class PeerServer(PeerGate gate, IPeerSecurity? security,
 
             while (refusal == Refusal.None)
             {
-                var request = await connection.Receive(PeerRequest.Parser, stopping);
+                var request = await connection.Receive(PeerRequest.Parser, _maxRequestBytes, stopping);
 
                 // The member may have been removed since it connected.
                 refusal = gate.Check(other);
@@ -42,11 +46,21 @@ internal sealed partial class PeerServer(PeerGate gate, IPeerSecurity? security,
                 }
             }
         }
+        catch (InvalidMessageException exception)
+        {
+            if (_throttle.TryPass(out var suppressed))
+            {
+                LogRefused(logger, other.MemberId, exception.Message, suppressed);
+            }
+        }
         catch (Exception exception) when (!PeerConnection.IsFailure(exception))
         {
             LogFailed(logger, exception, other.MemberId);
         }
     }
+
+    [LoggerMessage(4, LogLevel.Warning, "Refused a request of member {Member:x}: {Reason}{Suppressed}")]
+    private static partial void LogRefused(ILogger logger, ulong member, string reason, string suppressed);
 
     [LoggerMessage(3, LogLevel.Error, "A request of member {Member:x} failed.")]
     private static partial void LogFailed(ILogger logger, Exception exception, ulong member);

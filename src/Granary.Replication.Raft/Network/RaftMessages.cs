@@ -52,7 +52,7 @@ internal static class RaftMessages
         },
     };
 
-    public static RaftResponse Decode(PeerResponse? message) => message?.Raft is { } result
+    public static RaftResponse Decode(PeerResponse? message) => message?.Raft is { } result && MessageChecks.IsValid(result)
         ? new RaftResponse(result.Term, result.IsAccepted, result.LastPossibleMatch, result.Committed is { } committed ? (committed.Index, committed.Term) : default)
         : throw new IOException("The member cannot handle the request now.");
 
@@ -60,6 +60,5 @@ internal static class RaftMessages
 
     private static AppendRequest.Types.Entry Encode(RaftEntry entry) => new() { Term = entry.Term, Kind = (int)entry.Kind, Payload = UnsafeByteOperations.UnsafeWrap(entry.Payload) };
 
-    private static RaftEntry Decode(AppendRequest.Types.Entry entry) =>
-        Enum.IsDefined((EntryKind)entry.Kind) ? new RaftEntry(entry.Term, (EntryKind)entry.Kind, entry.Payload.Memory) : throw new InvalidDataException($"An entry has the unknown kind {entry.Kind}.");
+    public static RaftEntry Decode(AppendRequest.Types.Entry entry) => new(entry.Term, (EntryKind)entry.Kind, entry.Payload.Memory);
 }

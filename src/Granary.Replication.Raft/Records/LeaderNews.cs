@@ -35,13 +35,13 @@ internal sealed class LeaderNews(RaftLog log) : IDisposable
     /// <summary>When this member's log last matched that leader's.</summary>
     public LastTime LastMatch { get; } = new();
 
-    /// <summary>Records that entries are published. Both values only increase.</summary>
-    public void Publish(long index, long term, long replicatedIndex = 0)
+    /// <summary>Records that entries are published. All indexes only increase.</summary>
+    public void Publish(long index, long term, long replicatedIndex = 0, long securedIndex = 0)
     {
         lock (_gate)
         {
             var isLater = index > _publication.Last.Index;
-            if (!isLater && replicatedIndex <= _publication.ReplicatedIndex)
+            if (!isLater && replicatedIndex <= _publication.ReplicatedIndex && securedIndex <= _publication.SecuredIndex)
             {
                 return;
             }
@@ -50,6 +50,7 @@ internal sealed class LeaderNews(RaftLog log) : IDisposable
             {
                 Last = isLater ? new Position { Index = index, Term = term } : _publication.Last,
                 ReplicatedIndex = Math.Max(replicatedIndex, _publication.ReplicatedIndex),
+                SecuredIndex = Math.Max(securedIndex, _publication.SecuredIndex),
             };
         }
 

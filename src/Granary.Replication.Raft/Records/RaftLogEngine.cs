@@ -22,7 +22,11 @@ internal sealed partial class RaftLogEngine(RaftMember member, Replica replica, 
 
     private ClusterTimes Times => member.Options.Times;
 
-    public void Start(Candidate candidate) => _isLearner = member.Self?.IsLearner is true;
+    public void Start(Candidate candidate)
+    {
+        _isLearner = member.Self?.IsLearner is true;
+        member.Admission.IsJoining = false;
+    }
 
     /// <summary>Applies what is published now, before the role loop starts.</summary>
     public void CatchUp(CancellationToken cancellationToken)
@@ -31,6 +35,8 @@ internal sealed partial class RaftLogEngine(RaftMember member, Replica replica, 
         {
             cancellationToken.ThrowIfCancellationRequested();
         }
+
+        member.Admission.IsJoining = true;
     }
 
     public ILeaderTerm FollowUntilElected(CancellationToken cancellationToken)
@@ -128,7 +134,8 @@ internal sealed partial class RaftLogEngine(RaftMember member, Replica replica, 
             // A term is claimed only after its predecessors' records are applied.
         }
 
-        public IRecordLog OpenLog() => new RaftRecordLog(seat.Term, member.News, replica.State.AppliedIndex, member.Log.MaxPayloadBytes, _lost.Token);
+        public IRecordLog OpenLog() =>
+            new RaftRecordLog(seat.Term, member.News, member.Witnesses, replica.State.AppliedIndex, member.Log.MaxPayloadBytes, _lost.Token);
 
         public void CancelAppendsAfter(TimeSpan time) => _lost.CancelAfter(time);
 

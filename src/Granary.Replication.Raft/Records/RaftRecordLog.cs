@@ -9,10 +9,12 @@ namespace Granary.Replication.Raft.Records;
 /// <summary>The log of one leader's term. A group of records becomes one Raft entry, or several if it is large.</summary>
 /// <param name="term">The term.</param>
 /// <param name="news">Receives the publications.</param>
+/// <param name="witnesses">Their logs limit what may be appended.</param>
 /// <param name="lastRecord">The last record of earlier terms.</param>
 /// <param name="maxPayloadBytes">The size limit of an entry.</param>
 /// <param name="lost">Canceled when appends must fail.</param>
-internal sealed class RaftRecordLog(RaftTerm term, LeaderNews news, long lastRecord, int maxPayloadBytes, CancellationToken lost) : IRecordLog
+internal sealed class RaftRecordLog(
+    RaftTerm term, LeaderNews news, WitnessLogs witnesses, long lastRecord, int maxPayloadBytes, CancellationToken lost) : IRecordLog
 {
     // An entry must reach the followers within the election timeout.
     private const int EntryBytes = 2 << 20;
@@ -25,6 +27,9 @@ internal sealed class RaftRecordLog(RaftTerm term, LeaderNews news, long lastRec
     private long _lastSealed = lastRecord;
     private long _lastEntry;
 
+    // What the witnesses have space for, less the records since the last flush; null if there are no such records.
+    private long? _freeBytes;
+
     public int MaxRecordBytes => maxPayloadBytes - EntryPayload.GroupHeaderBytes - MaxLengthBytes;
 
     public CancellationToken Lost => lost;
@@ -34,10 +39,18 @@ internal sealed class RaftRecordLog(RaftTerm term, LeaderNews news, long lastRec
     public ValueTask ConfirmLeadership(CancellationToken cancellationToken) => term.ConfirmLeadership(cancellationToken);
 
     // The commit log rejects writes while the disk is nearly full, which leaves space for the journal.
-    public bool HasSpaceFor(int maxBytes) => true;
+    public bool HasSpaceFor(int maxBytes) => witnesses.FreeBytes > 0;
 
     public IBufferWriter<byte> BeginRecord(int maxBytes)
     {
+        // The record that starts the term is always accepted, because the leader serves no reads without it.
+        var free = _freeBytes ?? witnesses.FreeBytes;
+        if (free <= 0 && _lastEntry > 0)
+        {
+            throw new LogFullException("The log of a witness is full: start or remove the member that is down.");
+        }
+
+        _freeBytes = free - maxBytes;
         if (_group.Written.Length + (long)maxBytes > EntryBytes)
         {
             Seal();
@@ -56,6 +69,7 @@ internal sealed class RaftRecordLog(RaftTerm term, LeaderNews news, long lastRec
     public void Flush()
     {
         Seal();
+        _freeBytes = null;
         try
         {
             foreach (var payload in _payloads)

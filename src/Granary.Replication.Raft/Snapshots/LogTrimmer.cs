@@ -1,33 +1,28 @@
 using Google.Protobuf;
 using Granary.Replication.Raft.Records;
 using Granary.Storage.Stores;
-using Microsoft.Extensions.Logging;
 
 namespace Granary.Replication.Raft.Snapshots;
 
 /// <summary>Discards from memory the entries that neither this member nor a lagging one needs, and from the journal those that the replica has flushed.</summary>
 /// <remarks>
-/// Entries for a lagging member are kept only up to a limit. It is higher during a snapshot transfer, which would otherwise have to be repeated, and on a
-/// witness, which has no snapshot to offer instead.
+/// Entries for a lagging member are kept only up to a limit. It is higher during a snapshot transfer, which would otherwise have to be repeated.
+/// A witness has no snapshot to offer instead, so it also keeps every entry that too few full voters have; see <see cref="WitnessLogs"/>.
 /// </remarks>
-internal sealed partial class LogTrimmer(RaftMember member, ILogger logger)
+internal sealed class LogTrimmer(RaftMember member)
 {
     private const int ExtendedLimit = 4;
-
-    // A follower accepts no entries beyond this multiple of the limit.
-    private const int HardLimit = 2 * ExtendedLimit;
 
     // Short, so that most entries are garbage before they reach the oldest generation.
     private static readonly TimeSpan Interval = TimeSpan.FromMilliseconds(100);
 
     private long _bytesSinceCheckpoint;
     private bool _isFlushRequested;
-    private bool _hasWarned;
 
-    /// <summary>Whether the replica lags so far that the log must stop growing.</summary>
-    public bool IsOverfull => member.Log.SizeBytes > HardLimit * Math.Max(member.Options.LogBytes, RaftEngineOptions.DefaultLogBytes);
+    // What a witness keeps by choice, as for a learner, stays well below the size at which it warns.
+    private long UsualLimit => Math.Min(member.Options.LogBytes, member.Options.IsWitness ? member.Options.WitnessLogBytes / 4 : long.MaxValue);
 
-    private long Limit => member.Options.LogBytes * (member.Options.IsWitness || member.Sender.IsInUse ? ExtendedLimit : 1);
+    private long Limit => UsualLimit * (member.Sender.IsInUse ? ExtendedLimit : 1);
 
     public void RequestFlush() => Volatile.Write(ref _isFlushRequested, true);
 
@@ -37,7 +32,7 @@ internal sealed partial class LogTrimmer(RaftMember member, ILogger logger)
         while (await timer.WaitForNextTickAsync(stopping))
         {
             Trim();
-            if (Interlocked.Exchange(ref _isFlushRequested, false) || _bytesSinceCheckpoint > member.Options.LogBytes / 2)
+            if (Interlocked.Exchange(ref _isFlushRequested, false) || _bytesSinceCheckpoint > UsualLimit / 2)
             {
                 // The replica has applied everything up to this base, so the flush covers it.
                 var trimmed = member.Log.Base;
@@ -49,9 +44,6 @@ internal sealed partial class LogTrimmer(RaftMember member, ILogger logger)
             }
         }
     }
-
-    [LoggerMessage(50, LogLevel.Warning, "A member lags by more than {Mebibytes} MiB of log, so this witness discards entries that it needs. It can catch up only from a member with a replica.")]
-    private static partial void LogAbandoned(ILogger logger, long mebibytes);
 
     private bool TryFlush()
     {
@@ -72,7 +64,10 @@ internal sealed partial class LogTrimmer(RaftMember member, ILogger logger)
         var (log, limit, replicated) = (member.Log, Limit, member.News.Publication.ReplicatedIndex);
         var (last, size) = (log.Base, log.SizeBytes);
         var applied = member.Options.IsWitness ? long.MaxValue : member.Stored.Replica?.State.AppliedIndex ?? StoredReplica.Nothing;
-        var through = size > limit ? log.CommitIndex : Math.Min(replicated, log.CommitIndex);
+
+        // A leader of an earlier release publishes no secured index.
+        var dispensable = member.Options.IsWitness ? Math.Max(replicated, member.News.Publication.SecuredIndex) : long.MaxValue;
+        var through = Math.Min(size > limit ? dispensable : replicated, log.CommitIndex);
         if (through <= last.Index)
         {
             return;
@@ -91,13 +86,6 @@ internal sealed partial class LogTrimmer(RaftMember member, ILogger logger)
             (size, _bytesSinceCheckpoint) = (size - entry.SizeBytes, _bytesSinceCheckpoint + entry.SizeBytes);
         }
 
-        var isAbandoning = member.Options.IsWitness && index > replicated;
-        if (isAbandoning && !_hasWarned)
-        {
-            LogAbandoned(logger, limit >> 20);
-        }
-
-        _hasWarned = isAbandoning;
         log.Trim(index, summary.ToByteArray());
     }
 }

@@ -111,17 +111,31 @@ public static partial class Founding
             throw new EngineFailedException("--force-new-cluster needs the data directory of a member with a replica, but this one is a witness or has never caught up");
         }
 
-        var others = state.Members.Select(static row => row.Id).Where(id => id != self.Id).ToList();
-        others.ForEach(state.Expel);
+        var others = state.Members.Where(row => row.Id != self.Id).ToList();
+        others.ForEach(row => state.Expel(row.Id));
         (self.IsLearner, self.IsLeaving, state.Sequence) = (false, false, state.Sequence + ForcedSequenceJump);
         self.PeerUrls.Clear();
         self.PeerUrls.Add(options.PeerUrls);
         await log.ForceSoleVoter(self.Id, EntryPayload.OfState(state));
         LogForced(logger, others.Count);
+        if (others.Count > 0)
+        {
+            var groups = log.Read(log.Base.Index + 1, log.LastIndex, long.MaxValue).Entries.Select(EntryPayload.GroupOf);
+            var lastRecord = groups.Max(static group => group?.Last) ?? EntryPayload.SummaryOf(log.Base).LastRecord;
+            var names = others.Select(static row => $"{(row.IsWitness ? "witness" : "member")} {row.Name} ({row.Id:x})");
+            LogDiscarded(logger, lastRecord, string.Join(", ", names));
+        }
     }
 
     [LoggerMessage(10, LogLevel.Warning, "--force-new-cluster has removed {Count} other members. Remove the flag now: it does the same at every start.")]
     private static partial void LogForced(ILogger logger, int count);
+
+    [LoggerMessage(
+        11,
+        LogLevel.Warning,
+        "--force-new-cluster keeps this member's log up to index {Record}. It discards every later write, even an acknowledged one, " +
+        "in the logs of {Members}. The revisions of those writes are used again.")]
+    private static partial void LogDiscarded(ILogger logger, long record, string members);
 
     private static Identity NewIdentity(RaftEngineOptions options, ulong memberId, ClusterState cluster) =>
         new() { MemberId = memberId, DirectoryId = RandomId.New(), IsWitness = options.IsWitness, Cluster = cluster };
@@ -147,7 +161,7 @@ public static partial class Founding
         try
         {
             using var connection = await PeerConnection.Connect(url, new Hello(), options.Security, deadline.Token);
-            return ((await connection.Receive(PeerResponse.Parser, deadline.Token)).State, null);
+            return ((await connection.Receive(PeerResponse.Parser, MessageLimits.StateBytes, deadline.Token)).State, null);
         }
         catch (Exception exception) when (PeerConnection.IsFailure(exception))
         {

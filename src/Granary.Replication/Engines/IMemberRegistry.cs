@@ -6,6 +6,9 @@ public interface IMemberRegistry
     /// <summary>The <see cref="ClusterVersion"/> as this process last saw it. The actual one is never lower.</summary>
     int Version { get; }
 
+    /// <summary>The conditions of members that will stop the cluster unless an operator acts.</summary>
+    IEnumerable<string> Warnings => [];
+
     /// <summary>Returns all members, ordered by ID.</summary>
     /// <exception cref="EngineUnavailableException">The engine is temporarily unreachable.</exception>
     /// <exception cref="EngineFailedException">The engine cannot be used.</exception>

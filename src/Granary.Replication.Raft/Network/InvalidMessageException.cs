@@ -1,0 +1,4 @@
+namespace Granary.Replication.Raft.Network;
+
+/// <summary>The other side has sent a message that no member with these settings sends. The connection is closed.</summary>
+internal sealed class InvalidMessageException(string message) : IOException(message);

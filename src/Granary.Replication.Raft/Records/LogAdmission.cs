@@ -1,0 +1,38 @@
+using Granary.Replication.Raft.Storage;
+using Granary.Replication.Raft.Transport;
+
+namespace Granary.Replication.Raft.Records;
+
+/// <summary>Bounds a follower's log: above a size, it accepts no further records. It is thread-safe.</summary>
+/// <remarks>
+/// The leader may need this member for its quorum, so the bound must never hold back an entry without which the log cannot shrink:
+/// <list type="bullet">
+/// <item>A new leader publishes nothing until its first entry is committed, and nothing can be applied until then.</item>
+/// <item>A starting member applies nothing while it joins, and joining appends cluster states, which may follow records.</item>
+/// </list>
+/// </remarks>
+internal sealed class LogAdmission(RaftLog log, LeaderNews news, RaftEngineOptions options)
+{
+    // Twice what the log keeps for other members during a snapshot transfer.
+    private const int UnappliedLimit = 8;
+
+    private volatile bool _isJoining;
+
+    /// <summary>Whether the member has applied the log as it was at its start, and will apply more only after it has joined.</summary>
+    public bool IsJoining
+    {
+        get => _isJoining;
+        set => _isJoining = value;
+    }
+
+    // The leader stops at a witness's limit by itself, at most one record late. A leader of an earlier release does not.
+    private long MaxBytes => options.IsWitness
+        ? options.WitnessLogBytes + log.MaxPayloadBytes
+        : UnappliedLimit * Math.Max(options.LogBytes, RaftEngineOptions.DefaultLogBytes);
+
+    public bool Refuses(RaftRequest.Append request) =>
+        log.SizeBytes > MaxBytes && !IsJoining && news.Publication.Last.Term == request.Term && HasNewRecords(request);
+
+    private bool HasNewRecords(RaftRequest.Append request) =>
+        request.Entries.Where((entry, i) => EntryPayload.GroupOf(entry) is not null && log.TermAt(request.PreviousIndex + 1 + i) != entry.Term).Any();
+}
