@@ -80,11 +80,16 @@ public sealed class RaftGroup(Product product, params string[] flags) : MemberGr
     }
 
     /// <summary>Returns the first value of a metric, which needs no user; null if the member does not respond or lacks it.</summary>
-    public static async Task<double?> Metric(Server server, string name, CancellationToken cancellationToken)
+    public static Task<double?> Metric(Server server, string name, CancellationToken cancellationToken) =>
+        Metric(server.Address, name, cancellationToken);
+
+    /// <inheritdoc cref="Metric(Server, string, CancellationToken)"/>
+    public static async Task<double?> Metric(string address, string name, CancellationToken cancellationToken)
     {
         try
         {
-            var line = (await Http.GetStringAsync($"{server.Address}/metrics", cancellationToken)).Split('\n').FirstOrDefault(line => line.Split(' ', '{')[0] == name);
+            var line = (await Http.GetStringAsync($"{address}/metrics", cancellationToken)).Split('\n')
+                .FirstOrDefault(line => line.Split(' ', '{')[0] == name);
             return line is null ? null : double.Parse(line[(line.LastIndexOf('}') + 1)..].Split(' ')[1], System.Globalization.CultureInfo.InvariantCulture);
         }
         catch (Exception exception) when (exception is HttpRequestException or OperationCanceledException && !cancellationToken.IsCancellationRequested)

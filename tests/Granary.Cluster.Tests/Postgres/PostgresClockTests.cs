@@ -10,8 +10,6 @@ public sealed class PostgresClockTests : PostgresTest
 {
     private const long TtlSeconds = 120;
 
-    private readonly string _clock = Path.Combine(Directory.CreateTempSubdirectory("granary-clock-").FullName, "clock");
-
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
@@ -19,14 +17,7 @@ public sealed class PostgresClockTests : PostgresTest
     {
         var (leader, follower) = (NotStarted(null, "--election-timeout=10000"), NotStarted(null, "--election-timeout=10000"));
         var jumping = isLeader ? leader : follower;
-        await Set("+0");
-        jumping.Variables["LD_PRELOAD"] = await Repository.Tool("get-faketime", Stop);
-        jumping.Variables["FAKETIME_TIMESTAMP_FILE"] = _clock;
-        jumping.Variables["FAKETIME_CACHE_DURATION"] = "1";
-        jumping.Variables["FAKETIME_DONT_FAKE_MONOTONIC"] = "1";
-
-        // This libfaketime workaround is for other kinds of programs, and makes .NET's waits return immediately.
-        jumping.Variables["FAKETIME_FORCE_MONOTONIC_FIX"] = "0";
+        await FakeClock.Set(jumping, "+0", Stop);
         await leader.StartAgain(Stop);
         await follower.StartAgain(Stop);
         var granted = Stopwatch.GetTimestamp();
@@ -35,8 +26,9 @@ public sealed class PostgresClockTests : PostgresTest
 
         foreach (var hours in (int[])[1, -1, 0])
         {
-            await Set(string.Create(CultureInfo.InvariantCulture, $"{hours * 3600:+0;-0;+0}"));
-            await Eventually.Holds("its clock has jumped", async () => Math.Round((await Clock(jumping) - await Clock(isLeader ? follower : leader)).TotalHours) == hours, Generous, Stop);
+            await FakeClock.Set(jumping, string.Create(CultureInfo.InvariantCulture, $"{hours * 3600:+0;-0;+0}"), Stop);
+            async Task<TimeSpan> Offset() => await FakeClock.Read(jumping) - await FakeClock.Read(isLeader ? follower : leader);
+            await Eventually.Holds("its clock has jumped", async () => Math.Round((await Offset()).TotalHours) == hours, Generous, Stop);
             foreach (var server in (Server[])[leader, follower])
             {
                 await Put(server, "a", "1");
@@ -50,20 +42,5 @@ public sealed class PostgresClockTests : PostgresTest
 
         Assert.Equal(1L, await Database.Execute("SELECT term FROM granary.leadership", Stop));
         Assert.True(await Database.IsLedBy(leader, Stop));
-    }
-
-    // Replaces the file atomically, because it may be read at any moment.
-    private async Task Set(string offset)
-    {
-        await File.WriteAllTextAsync(_clock + ".new", offset, Stop);
-        File.Move(_clock + ".new", _clock, overwrite: true);
-    }
-
-    /// <summary>A server's wall-clock time, as reported over HTTP.</summary>
-    private static async Task<DateTimeOffset> Clock(Server server)
-    {
-        using var http = new HttpClient();
-        using var answer = await http.GetAsync(new Uri($"{server.Address}/health"), Stop);
-        return answer.Headers.Date!.Value;
     }
 }

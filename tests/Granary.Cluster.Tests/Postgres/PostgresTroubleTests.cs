@@ -287,6 +287,10 @@ public sealed class PostgresTroubleTests : PostgresTest
         refusal = await server.StartExpectingRefusal(Stop);
         Assert.Equal(1, refusal.ExitCode);
         Assert.Contains("differs from the one in this data directory", refusal.Said, StringComparison.Ordinal);
+
+        Directory.Delete(server.DataDirectory, recursive: true);
+        await server.StartAgain(Stop);
+        Assert.Equal("other", (await Get(server, "a"))!.Value.ToStringUtf8());
     }
 
     [Fact]

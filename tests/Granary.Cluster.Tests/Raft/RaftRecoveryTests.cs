@@ -10,10 +10,13 @@ public sealed class RaftRecoveryTests : RaftTest
         var group = await Found(3);
         var (survivor, lost) = (group.Servers[0], group.Servers[1]);
         await Write(survivor, "a", "1");
+        await Read(survivor, "a");
+        var (index, lostId) = ((await StatusOf(survivor)).RaftIndex, await IdOf(lost));
         await Task.WhenAll(group.Servers.Select(static server => server.Kill(Stop)));
 
         survivor.Flags.Add("--force-new-cluster");
         await survivor.StartAgain(Stop);
+        Assert.Matches($@"up to index {index}\. It discards every later write.*member {lost.MemberName} \({lostId}\)", survivor.Log);
         Assert.Equal("1", await Read(survivor, "a"));
         Assert.Equal(survivor.MemberName, Assert.Single(await MembersOf(survivor)).Name);
         await Write(survivor, "b", "2");

@@ -1,122 +1,18 @@
-using System.Globalization;
-using System.Security.Cryptography;
-using Google.Protobuf;
-using Grpc.Core;
-
 namespace Granary.Cluster.Tests.Raft;
 
-/// <summary>The base of tests of a Raft cluster. A test that fails shows the members' logs.</summary>
-public abstract class RaftTest : ClusterTest, IAsyncDisposable
+/// <summary>The base of tests of a Raft cluster.</summary>
+public abstract class RaftTest : GroupTest
 {
-    private readonly List<RaftGroup> _groups = [];
-
-    public async ValueTask DisposeAsync()
-    {
-        foreach (var group in _groups)
-        {
-            if (TestContext.Current.TestState?.Result != TestResult.Passed)
-            {
-                TestContext.Current.TestOutputHelper?.WriteLine(group.Logs);
-            }
-
-            await group.DisposeAsync();
-        }
-
-        GC.SuppressFinalize(this);
-    }
-
     /// <summary>Creates a group without members. Its election timeout is long enough that a busy machine causes no election.</summary>
     protected RaftGroup NewGroup(params string[] flags) => NewGroup(Product.Granary, flags);
 
-    protected RaftGroup NewGroup(Product product, params string[] flags)
-    {
-        _groups.Add(new RaftGroup(product, ["--election-timeout=3000", .. flags]) { HasWires = true });
-        return _groups[^1];
-    }
+    protected RaftGroup NewGroup(Product product, params string[] flags) =>
+        Own(new RaftGroup(product, ["--election-timeout=3000", .. flags]) { HasWires = true });
 
     protected async Task<RaftGroup> Found(int size, params string[] flags)
     {
         var group = NewGroup(flags);
         await group.Found(size, Stop);
         return group;
-    }
-
-    protected static Server AnyBut(RaftGroup group, params Server[] others) => group.Servers.First(server => !others.Contains(server));
-
-    protected static async Task<StatusResponse> StatusOf(Server server) =>
-        await new Maintenance.MaintenanceClient(server.Channel).StatusAsync(new StatusRequest(), deadline: DateTime.UtcNow + Generous, cancellationToken: Stop);
-
-    protected static async Task<string> IdOf(Server server) => (await StatusOf(server)).Header.MemberId.ToString("x", CultureInfo.InvariantCulture);
-
-    protected static async Task<IReadOnlyList<Member>> MembersOf(Server server) =>
-        (await Retried(async () => await new Protos.Cluster.ClusterClient(server.Channel).MemberListAsync(new MemberListRequest { Linearizable = true }, cancellationToken: Stop))).Members;
-
-    /// <summary>Repeats an idempotent call while the cluster is unavailable.</summary>
-    protected static async Task<T> Retried<T>(Func<Task<T>> call)
-    {
-        T result = default!;
-        await Eventually.Holds(
-            "the call succeeds",
-            async () =>
-            {
-                try
-                {
-                    result = await call();
-                    return true;
-                }
-                catch (RpcException exception) when (exception.StatusCode == StatusCode.Unavailable)
-                {
-                    return false;
-                }
-            },
-            2 * Generous,
-            Stop);
-        return result;
-    }
-
-    protected static Task<long> Write(Server server, string key, string value = "") => Retried(() => Put(server, key, value));
-
-    protected static async Task<string?> Read(Server server, string key) => (await Retried(() => Get(server, key)))?.Value.ToStringUtf8();
-
-    /// <summary>Writes values of a mebibyte that do not compress.</summary>
-    protected static async Task WriteMebibytes(Server server, string prefix, int count)
-    {
-        for (var i = 0; i < count; i++)
-        {
-            var put = new PutRequest { Key = ByteString.CopyFromUtf8($"{prefix}{i}"), Value = ByteString.CopyFrom(RandomNumberGenerator.GetBytes(1 << 20)) };
-            await Retried(async () => await new KV.KVClient(server.Channel).PutAsync(put, cancellationToken: Stop));
-        }
-    }
-
-    /// <summary>Checks that the members have the same key-values at the same revision.</summary>
-    protected static async Task AssertEqualReplicas(params IReadOnlyList<Server> servers)
-    {
-        var revision = await Write(servers[0], "compared");
-        var hashes = new List<uint>();
-        foreach (var server in servers)
-        {
-            await Read(server, "compared");
-            hashes.Add((await Retried(async () => await new Maintenance.MaintenanceClient(server.Channel).HashKVAsync(new HashKVRequest { Revision = revision }, cancellationToken: Stop))).Hash);
-        }
-
-        Assert.Single(hashes.Distinct());
-    }
-
-    protected static Task Logs(Server server, string words) =>
-        Eventually.Holds($"the log has \"{words}\"", () => Task.FromResult(server.Log.Contains(words, StringComparison.Ordinal)), 2 * Generous, Stop);
-
-    /// <summary>Runs etcdctl, and requires it to succeed.</summary>
-    protected static async Task<string> Etcdctl(Server server, params string[] arguments)
-    {
-        var run = await Tool.Etcdctl(server, Stop, arguments);
-        Assert.True(run.ExitCode == 0, run.All);
-        return run.Output;
-    }
-
-    protected static async Task AssertRefused(Server server, params string[] words)
-    {
-        var (exitCode, said) = await server.StartExpectingRefusal(Stop);
-        Assert.Equal(1, exitCode);
-        Assert.All(words, part => Assert.Contains(part, said.Split('\n')[^1], StringComparison.Ordinal));
     }
 }

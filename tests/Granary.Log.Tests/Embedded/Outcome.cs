@@ -34,7 +34,6 @@ internal sealed record Outcome(string Kind, string File = "", int Offset = 0)
         }
 
         var isVeryLast = name == log.Groups.Keys.Max() && flipped == groups[^1];
-        return !isVeryLast ? new Outcome(Refused, name, flipped.Start)
-            : new Outcome(flipped.IsEndMark ? Whole : WithoutLastGroup);
+        return isVeryLast && flipped.IsEndMark ? new Outcome(Whole) : new Outcome(Refused, name, flipped.Start);
     }
 }

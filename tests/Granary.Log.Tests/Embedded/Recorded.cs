@@ -128,7 +128,7 @@ internal sealed class Recorded
         var offset = SegmentHeader.Bytes;
         var groups = new List<GroupExtent>();
         while (GroupHeader.TryRead(segment.AsSpan(offset), GroupHeader.Seed(header.LogId), segment.Length - offset, out var group)
-            && group.FirstIndex == index)
+            && group.FirstIndex == index && group.HasIntactBody(segment.AsSpan(offset), GroupHeader.Seed(header.LogId)))
         {
             var end = offset + (int)group.GroupBytes;
             groups.Add(new GroupExtent(offset, offset + GroupHeader.Bytes + group.BodyBytes, end, group.IsEndMark));

@@ -32,7 +32,7 @@ public sealed class SegmentLogDamageTests : IDisposable
             }
         }
 
-        Assert.Equal(!endedOrderly, outcomes.ContainsKey(Outcome.WithoutLastGroup));
+        Assert.DoesNotContain(Outcome.WithoutLastGroup, outcomes.Keys);
         Assert.True(outcomes.GetValueOrDefault(Outcome.Refused) > 1000);
         Assert.True(outcomes.GetValueOrDefault(Outcome.Whole) > 100);
     }
@@ -85,6 +85,22 @@ public sealed class SegmentLogDamageTests : IDisposable
         Assert.Equal((path, SegmentHeader.Bytes), (refusal.File, refusal.Offset));
         Assert.Contains($"{path} at offset {SegmentHeader.Bytes}", refusal.Message, StringComparison.Ordinal);
         Assert.Equal(bytes, File.ReadAllBytes(path));
+    }
+
+    [Fact]
+    public void Damage_to_the_last_group_is_still_refused_after_a_restart_without_writes()
+    {
+        using (var log = OpenedLog.Open(_directory))
+        {
+            log.Append(Payload.Of(100, 1));
+        }
+
+        OpenedLog.Open(_directory).Dispose();
+        var bytes = File.ReadAllBytes(_directory.Segments[0]);
+        bytes[SegmentHeader.Bytes + 50] ^= 1;
+        File.WriteAllBytes(_directory.Segments[0], bytes);
+
+        Assert.Equal(SegmentHeader.Bytes, Assert.Throws<LogDamagedException>(() => OpenedLog.Open(_directory)).Offset);
     }
 
     [Fact]

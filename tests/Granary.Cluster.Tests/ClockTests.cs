@@ -1,0 +1,48 @@
+namespace Granary.Cluster.Tests;
+
+/// <summary>No start depends on the wall clock.</summary>
+[Trait(Tier.Name, Tier.Full)]
+public sealed class ClockTests : GroupTest
+{
+    [Theory]
+    [InlineData(ClusterEngine.Raft)]
+    [InlineData(ClusterEngine.Postgres)]
+    public async Task A_member_serves_after_each_restart_with_another_clock(ClusterEngine engine)
+    {
+        var group = await StartThree(engine);
+        var member = AnyBut(group, await group.AwaitLeader(Generous, Stop));
+
+        // Orleans counts seconds since 2022, in 31 bits. The last two times are outside that range.
+        foreach (var hours in (int[])[1, 0, -300_000, 700_000])
+        {
+            await member.Stop(Stop);
+            await FakeClock.Set(member, $"{hours:+0;-0;+0}h", Stop);
+            await member.StartAgain(Stop);
+            Assert.Equal(hours, Math.Round((await FakeClock.Read(member) - DateTimeOffset.UtcNow).TotalHours));
+            await Write(member, "clock", $"{hours}");
+        }
+
+        await AssertEqualReplicas(group.Servers);
+    }
+
+    [Theory]
+    [InlineData(ClusterEngine.Raft)]
+    [InlineData(ClusterEngine.Postgres)]
+    public async Task Two_of_three_killed_members_serve_after_all_clocks_were_set_back(ClusterEngine engine)
+    {
+        var group = await StartThree(engine);
+        await Write(group.Servers[0], "a", "1");
+        await Task.WhenAll(group.Servers.Select(static server => server.Kill(Stop)));
+        if (group is PostgresGroup { Database: var database })
+        {
+            await database.Execute("UPDATE granary.silos SET alive_at = alive_at + interval '1 hour'", Stop);
+        }
+
+        var (first, second) = (group.Servers[0], group.Servers[1]);
+        await FakeClock.Set(first, "-1h", Stop);
+        await FakeClock.Set(second, "-1h", Stop);
+        await Task.WhenAll(first.StartAgain(Stop), second.StartAgain(Stop));
+        Assert.Equal("1", await Read(second, "a"));
+        await AssertEqualReplicas(first, second);
+    }
+}

@@ -1,0 +1,103 @@
+using Granary.Protos.Admin;
+
+namespace Granary.Cluster.Tests;
+
+/// <summary>A failed flush of any durable file is an error, and nothing depends on that file. FailedLogTests covers the log.</summary>
+[Trait(Tier.Name, Tier.Full)]
+public sealed class FailedFlushTests : GroupTest
+{
+    [Theory]
+    [InlineData("", "--engine=embedded")]
+    [InlineData("data/store", "--engine=embedded")]
+    [InlineData("data/raft.new/identity.new", "--engine=raft")]
+    [InlineData("data/raft.new/journal/00000000000000000001.segment", "--engine=raft")]
+    [InlineData("data/raft.new", "--engine=raft")]
+    [InlineData("data/raft/identity.new", "--engine=raft")]
+    [InlineData("data/certificates/key.pem.new", "--engine=embedded")]
+    [InlineData("data/certificates/cert.pem.new", "--engine=embedded")]
+    public async Task The_first_start_fails_and_the_next_one_succeeds(string file, string engine)
+    {
+        await using var server = Server.NotStarted(Product.Granary, engine, "--auto-tls", "--listen-metrics-urls=https://127.0.0.1:0");
+        server.Flags.Add($"--listen-peer-urls={server.PeerAddress}");
+        await AssertOneStartFails(server, Path.Combine(server.Home, file));
+    }
+
+    [Fact]
+    public async Task A_PostgreSQL_member_does_not_start_without_its_marker()
+    {
+        await using var database = await PostgresServer.Start(Stop);
+        await using var server = Server.NotStarted(Product.Granary, "--engine=postgres", $"--postgres={database.ConnectionString()}");
+        await AssertOneStartFails(server, Path.Combine(server.DataDirectory, "shared-log"));
+    }
+
+    [Fact]
+    public async Task A_single_server_rejects_a_member_that_it_cannot_record()
+    {
+        var server = Own(new RaftGroup(Product.Granary)).Prepare(1)[0];
+        server.Launcher = await FailingFlush.Launcher(Path.Combine(server.DataDirectory, "raft.added.new"), Stop);
+        await server.StartAgain(Stop);
+        var run = await Tool.Etcdctl(server, Stop, "member", "add", "b", $"--peer-urls=http://127.0.0.1:{LoopbackPorts.Take()}");
+        Assert.Contains("Input/output error", run.All, StringComparison.Ordinal);
+        Assert.Single(await MembersOf(server));
+    }
+
+    [Fact]
+    public async Task A_member_does_not_acknowledge_a_snapshot_that_it_cannot_flush()
+    {
+        var group = Own(await RaftGroup.Start(Product.Granary, 1, Stop));
+        await Write(group.Servers[0], "a", "1");
+        var joiner = group.PrepareJoiner();
+        joiner.Launcher = await FailingFlush.Launcher(Path.Combine(joiner.DataDirectory, "raft", "snapshot.part"), Stop, "ENOSPC");
+        var joining = group.Readmit(joiner, Stop);
+        await Task.WhenAny(joining, Logs(joiner, "No space left on device"));
+        Assert.Contains("A snapshot transfer failed", joiner.Log, StringComparison.Ordinal);
+        Assert.False(File.Exists(Path.Combine(joiner.DataDirectory, "raft", "snapshot")));
+        Signals.TrySend(joiner.ProcessId, Signals.Terminate);
+        await Assert.ThrowsAsync<InvalidOperationException>(() => joining);
+
+        joiner.Launcher = [];
+        await joiner.StartAgain(Stop);
+        Assert.Equal("1", await Read(joiner, "a"));
+    }
+
+    [Fact]
+    public async Task A_backup_file_is_written_again_and_a_restore_leaves_no_output()
+    {
+        await using var server = Server.NotStarted(Product.Granary, "--backup-interval=500ms");
+        var (backup, output) = ($"file://{server.Home}/backup", Path.Combine(server.Home, "output"));
+        server.Flags.Add($"--backup-url={backup}");
+        await server.StartAgain(Stop);
+        await BackedUp(await Put(server, "a", "1"));
+        long revision;
+        await using (await FailingFlush.Begin(server, Stop, "fsync"))
+        {
+            revision = await Put(server, "a", "2");
+            await Logs(server, ".unfinished failed: Input/output error");
+            Assert.Equal(revision - 1, await BackupRevision());
+        }
+
+        await BackedUp(revision);
+        var launcher = await FailingFlush.Launcher(output + ".unfinished", Stop);
+        foreach (var target in (string[])["--output", "--data-dir"])
+        {
+            string[] arguments = [.. launcher[1..], GranaryProgram.UnderTest, "backup", "restore", backup, target, output];
+            var run = await Tool.End(Tool.Start(launcher[0], arguments), Stop);
+            Assert.True(run.ExitCode == 1 && run.Error.Contains("Input/output error", StringComparison.Ordinal), run.All);
+            Assert.False(Path.Exists(output));
+        }
+
+        Task BackedUp(long wanted) => Eventually.Holds("the backup has it", async () => await BackupRevision() == wanted, Generous, Stop);
+
+        async Task<long> BackupRevision() =>
+            (await new BackupAdmin.BackupAdminClient(server.Channel).BackupStatusAsync(new(), cancellationToken: Stop)).Revision;
+    }
+
+    private static async Task AssertOneStartFails(Server server, string file)
+    {
+        server.Launcher = await FailingFlush.Launcher(file, Stop);
+        await AssertRefused(server, "Input/output error");
+        server.Launcher = [];
+        await server.StartAgain(Stop);
+        Assert.Equal(2, await Put(server, "a", "1"));
+    }
+}
