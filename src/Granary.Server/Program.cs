@@ -1,3 +1,4 @@
+using Granary.Backup.Targets;
 using Granary.Hosting;
 using Granary.Server;
 using Granary.Server.Commands;
@@ -11,4 +12,5 @@ if (ProcessLimits.Shortage() is { } shortage)
 
 NativeHeap.Share();
 ProcessUmask.Restrict();
+AwsHttpClients.IsProcessDefault = true;
 return await CommandLine.Run(args);

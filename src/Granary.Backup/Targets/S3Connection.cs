@@ -15,6 +15,9 @@ internal sealed class S3Connection(BackupUrl url) : IDisposable
     // Servers other than AWS accept it unless they were given a region.
     private const string DefaultRegion = "us-east-1";
 
+    // Three attempts, and the search for credentials, which may block without observing a token.
+    private static readonly TimeSpan CallTimeout = 4 * Timeout;
+
     private readonly Lock _gate = new();
     private AmazonS3Client? _client;
 
@@ -35,11 +38,23 @@ internal sealed class S3Connection(BackupUrl url) : IDisposable
     /// <summary>Makes a request, which the SDK retries if it fails for a transient reason.</summary>
     /// <exception cref="FileNotFoundException">The object does not exist.</exception>
     /// <exception cref="IOException">The request failed.</exception>
-    public T Call<T>(Func<AmazonS3Client, Task<T>> request, CancellationToken cancellationToken)
+    public T Call<T>(Func<AmazonS3Client, Task<T>> request, CancellationToken cancellationToken) =>
+        Call(request, CallTimeout, cancellationToken);
+
+    /// <summary>Makes a request with its own limit for all attempts together.</summary>
+    public T Call<T>(Func<AmazonS3Client, Task<T>> request, TimeSpan timeout, CancellationToken cancellationToken)
+    {
+        // The SDK may block before it returns its task.
+        var call = Task.Factory.StartNew(() => request(Client), cancellationToken, TaskCreationOptions.LongRunning, TaskScheduler.Default);
+        return Wait(() => call.Unwrap().WaitAsync(timeout, cancellationToken), cancellationToken);
+    }
+
+    /// <summary>Waits for an operation that has a timeout of its own, and reports its failure like that of a request.</summary>
+    public T Wait<T>(Func<Task<T>> operation, CancellationToken cancellationToken)
     {
         try
         {
-            return request(Client).GetAwaiter().GetResult();
+            return operation().GetAwaiter().GetResult();
         }
         catch (AmazonS3Exception exception) when (exception.ErrorCode == "NoSuchKey")
         {
@@ -48,7 +63,7 @@ internal sealed class S3Connection(BackupUrl url) : IDisposable
         catch (Exception exception)
         {
             cancellationToken.ThrowIfCancellationRequested();
-            throw new IOException($"{url}: {Describe(exception)}");
+            throw new IOException($"{url}: {S3Failure.Describe(url, exception)}");
         }
     }
 
@@ -56,33 +71,22 @@ internal sealed class S3Connection(BackupUrl url) : IDisposable
 
     private static string? Variable(string name) => Environment.GetEnvironmentVariable(name) is { Length: > 0 } value ? value : null;
 
-    // The messages about rejected credentials are not repeated, because some servers quote the key ID or the token in them.
-    private string Describe(Exception exception) => exception switch
-    {
-        AmazonS3Exception { ErrorCode: "NoSuchBucket" } => $"the bucket {url.Bucket} does not exist: create it first",
-        AmazonS3Exception { ErrorCode: "PermanentRedirect" or "AuthorizationHeaderMalformed" } => "the bucket is in another region: add ?region=NAME to the URL, or set AWS_REGION",
-        AmazonServiceException { ErrorCode: { Length: > 0 } code } failure when failure.StatusCode is System.Net.HttpStatusCode.Forbidden or System.Net.HttpStatusCode.Unauthorized
-            || code.Contains("Token", StringComparison.Ordinal) => $"access was denied ({code}): check the credentials, their permissions for the bucket, and this machine's clock",
-        AmazonS3Exception { ErrorCode: { Length: > 0 } code } => $"{exception.Message} ({code})",
-        AmazonClientException or AmazonServiceException when exception.Message.Contains("credentials", StringComparison.OrdinalIgnoreCase) =>
-            "no usable AWS credentials were found: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or provide a profile or a role",
-        AmazonClientException when exception.Message.Contains("RegionEndpoint", StringComparison.Ordinal) => "the region is unknown: add ?region=NAME to the URL, or set AWS_REGION",
-        OperationCanceledException or TimeoutException => "the server did not respond in time",
-        _ => exception.GetBaseException().Message,
-    };
-
     // The SDK creates the client for roles by reflection. Its registry for native builds is process-wide, and does not pass on a role's source credentials.
     [DynamicDependency(DynamicallyAccessedMemberTypes.PublicConstructors, typeof(AmazonSecurityTokenServiceClient))]
     [DynamicDependency(DynamicallyAccessedMemberTypes.PublicConstructors, typeof(AmazonSecurityTokenServiceConfig))]
     private AmazonS3Config Configure()
     {
+        if (AwsHttpClients.IsProcessDefault)
+        {
+            AWSConfigs.HttpClientFactory = new AwsHttpClients();
+        }
+
         var config = new AmazonS3Config
         {
-            Timeout = Timeout,
-            ConnectTimeout = TimeSpan.FromSeconds(5),
+            HttpClientFactory = new AwsHttpClients(),
             RetryMode = RequestRetryMode.Standard,
 
-            // Many S3 servers reject the newer checksum trailers. The signature covers a hash of the content, and the objects have checksums of their own.
+            // Many S3 servers reject the newer checksum trailers. Uploads have a Content-MD5 instead.
             RequestChecksumCalculation = RequestChecksumCalculation.WHEN_REQUIRED,
             ResponseChecksumValidation = ResponseChecksumValidation.WHEN_REQUIRED,
         };

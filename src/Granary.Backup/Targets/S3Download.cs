@@ -46,7 +46,7 @@ internal sealed class S3Download : Stream
             timeout.CancelAfter(S3Connection.Timeout);
             try
             {
-                var read = _s3.Call(_ => _response.ResponseStream.ReadAsync(buffer, offset, count, timeout.Token), _cancellationToken);
+                var read = _s3.Wait(() => _response.ResponseStream.ReadAsync(buffer, offset, count, timeout.Token), _cancellationToken);
                 _position += read;
                 return read > 0 || Length < 0 ? read : throw new IOException($"the download of {_key} ended early");
             }

@@ -1,3 +1,5 @@
+using System.Diagnostics.CodeAnalysis;
+using System.Security.Cryptography;
 using Amazon.S3.Model;
 
 namespace Granary.Backup.Targets;
@@ -37,14 +39,23 @@ internal sealed class S3Upload(S3Connection s3, string key, byte[] buffer, Cance
     {
         if (_uploadId is null)
         {
-            var put = new PutObjectRequest { BucketName = s3.Bucket, Key = key, InputStream = Buffered(), UseChunkEncoding = false, ContentType = "application/octet-stream" };
+            var put = new PutObjectRequest
+            {
+                BucketName = s3.Bucket,
+                Key = key,
+                InputStream = Buffered(),
+                MD5Digest = ContentMd5(),
+                UseChunkEncoding = false,
+                ContentType = "application/octet-stream",
+            };
             s3.Call(client => client.PutObjectAsync(put, cancellationToken), cancellationToken);
             return;
         }
 
         UploadPart();
         var complete = new CompleteMultipartUploadRequest { BucketName = s3.Bucket, Key = key, UploadId = _uploadId, PartETags = _parts };
-        s3.Call(client => client.CompleteMultipartUploadAsync(complete, cancellationToken), cancellationToken);
+        s3.Call(
+            client => client.CompleteMultipartUploadAsync(complete, cancellationToken), AwsHttpClients.CompletionTimeout, cancellationToken);
         _uploadId = null;
     }
 
@@ -59,9 +70,9 @@ internal sealed class S3Upload(S3Connection s3, string key, byte[] buffer, Cance
         using var timeout = new CancellationTokenSource(AbortTimeout);
         try
         {
-            s3.Call(client => client.AbortMultipartUploadAsync(s3.Bucket, key, _uploadId, timeout.Token), CancellationToken.None);
+            s3.Call(client => client.AbortMultipartUploadAsync(s3.Bucket, key, _uploadId, timeout.Token), timeout.Token);
         }
-        catch (IOException)
+        catch (Exception exception) when (exception is IOException or OperationCanceledException)
         {
             // Retention removes it later.
         }
@@ -71,10 +82,22 @@ internal sealed class S3Upload(S3Connection s3, string key, byte[] buffer, Cance
     {
         _uploadId ??= s3.Call(client => client.InitiateMultipartUploadAsync(s3.Bucket, key, cancellationToken), cancellationToken).UploadId;
         var number = _parts.Count + 1;
-        var part = new UploadPartRequest { BucketName = s3.Bucket, Key = key, UploadId = _uploadId, PartNumber = number, InputStream = Buffered(), UseChunkEncoding = false };
+        var part = new UploadPartRequest
+        {
+            BucketName = s3.Bucket,
+            Key = key,
+            UploadId = _uploadId,
+            PartNumber = number,
+            InputStream = Buffered(),
+            MD5Digest = ContentMd5(),
+            UseChunkEncoding = false,
+        };
         _parts.Add(new PartETag(number, s3.Call(client => client.UploadPartAsync(part, cancellationToken), cancellationToken).ETag));
         _length = 0;
     }
+
+    [SuppressMessage("Security", "CA5351", Justification = "Object Lock requires a checksum, and this is the one that all servers accept.")]
+    private string ContentMd5() => Convert.ToBase64String(MD5.HashData(buffer.AsSpan(0, _length)));
 
     private MemoryStream Buffered() => new(buffer, 0, _length, writable: false);
 }
