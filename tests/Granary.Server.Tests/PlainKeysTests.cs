@@ -111,6 +111,44 @@ public sealed class PlainKeysTests : IAsyncLifetime
     }
 
     [Fact]
+    public async Task Parameters_and_tags_are_read_as_other_clients_send_them()
+    {
+        await Send("PUT", "k");
+        (string Request, int Status)[] script =
+        [
+            ("GET ?prefix=True", 200), ("GET k?watch=FALSE", 200), ("GET k If-None-Match:\"a,2,b\"", 200), ("GET k If-None-Match:abc", 200),
+            ("GET k If-None-Match:W/\"abc\",\"2\"", 304), ("GET k If-Match:\"abc\"", 412), ("PUT k If-Match:\"abc\"", 412),
+            ("PUT k If-Match:", 400), ("PUT k If-None-Match:README.md", 400), ("PUT k If-None-Match:\"*\"", 400),
+            ("PUT k If-None-Match:\"abc\"", 204),
+        ];
+        foreach (var (request, status) in script)
+        {
+            var words = request.Split(' ');
+            Assert.Equal((request, status), (request, await Status(words[0], words[1], words[2..])));
+        }
+
+        using var events = await Send("GET", "k?watch");
+        Assert.Equal("text/event-stream; charset=utf-8", events.Content.Headers.ContentType!.ToString());
+    }
+
+    [Fact]
+    public async Task The_tag_of_another_value_at_the_same_revision_does_not_match()
+    {
+        await using var earlier = await InProcessServer.Start(Stop);
+        using var lost = new StringContent("lost");
+        var old = (await _http.PutAsync($"{earlier.Address}/kv/k", lost, Stop)).Headers.ETag;
+        var current = (await Send("PUT", "k")).Headers.ETag;
+        Assert.Equal((200, 304), (await Status("GET", "k", $"If-None-Match:{old}"), await Status("GET", "k", $"If-None-Match:{current}")));
+        Assert.Equal((412, 412), (await Status("DELETE", "k", $"If-Match:{old}"), await Status("PUT", "k", $"If-None-Match:{current}")));
+
+        using var refused = await Send("PUT", "k", $"If-Match:{old}");
+        Assert.Equal((HttpStatusCode.PreconditionFailed, current), (refused.StatusCode, refused.Headers.ETag));
+        Assert.Equal(["2"], refused.Headers.GetValues("Granary-Mod-Revision"));
+        var racing = await Task.WhenAll(Enumerable.Range(0, 4).Select(_ => Status("PUT", "k", $"If-Match:{current}")));
+        Assert.Equal([204, 412, 412, 412], racing.Order());
+    }
+
+    [Fact]
     public async Task Html_is_served_as_text_and_an_allowed_page_may_use_etags()
     {
         using var html = new StringContent("<script>alert(1)</script>", Encoding.UTF8, "text/html");
@@ -144,6 +182,7 @@ public sealed class PlainKeysTests : IAsyncLifetime
         Assert.Equal("Basic", (await Send("GET", "mine/1")).Headers.WwwAuthenticate.First().Scheme);
         Assert.Equal((401, 401, 401), (await Status("GET", "mine/1", Basic("ann:wrong")), await Status("GET", "mine/1?watch"), await Status("GET", "mine/1", "Authorization:Basic !")));
         Assert.Equal((204, 200, 200), (await Status("PUT", "mine/1", ann), await Status("GET", "mine/1", ann), await Status("GET", "mine/1", bearer)));
+        Assert.Equal(200, await Status("GET", "mine/1", bearer.Replace("Bearer", "bearer ", StringComparison.Ordinal)));
         Assert.Equal((403, 403, 403), (await Status("PUT", "other?ttl=500", ann), await Status("GET", "?prefix", ann), await Status("GET", "other?watch", ann)));
         Assert.Contains(await File.ReadAllLinesAsync(_audit, Stop), static line => line.Contains("\"ann\"", StringComparison.Ordinal) && line.Contains("mine/1", StringComparison.Ordinal));
 

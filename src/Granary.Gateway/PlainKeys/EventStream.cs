@@ -49,7 +49,7 @@ internal sealed class EventStream(HttpContext http, WatchCreateRequest create, R
         EtcdException.ThrowIf(ErrorOf(watched));
         if (watched.Created)
         {
-            http.Response.ContentType = "text/event-stream";
+            http.Response.ContentType = "text/event-stream; charset=utf-8";
             http.Response.Headers["X-Accel-Buffering"] = "no";
         }
 

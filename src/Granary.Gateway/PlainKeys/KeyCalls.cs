@@ -7,7 +7,7 @@ namespace Granary.Gateway.PlainKeys;
 /// <summary>Makes the API calls of one request under /kv/ through the request pipeline, so that the same rules apply to them as to any other.</summary>
 internal sealed class KeyCalls(HttpContext http, RpcMethods methods, RequestPipeline pipeline)
 {
-    /// <summary>The token of a Basic login, which replaces the Authorization header.</summary>
+    /// <summary>The bearer token or that of a Basic login, which replaces the Authorization header.</summary>
     public string? Token { get; set; }
 
     /// <param name="method">The service and the method, such as <c>KV/Range</c>.</param>

@@ -21,7 +21,7 @@ internal sealed class KeyReads(HttpContext http, KeyRequest request, KeyCalls ca
     public async Task Get()
     {
         request.Allow("rev", "prefix", "watch");
-        var conditions = new Preconditions(http.Request.Headers);
+        var conditions = new Preconditions(http.Request.Headers, isWrite: false);
         var response = await calls.Unary<RangeResponse>("KV/Range", new RangeRequest { Key = request.Key, Revision = request.Number("rev") ?? 0 });
         KeyResponses.SetRevision(http.Response, response.Header);
         if (response.Kvs is not [var found])
@@ -30,12 +30,13 @@ internal sealed class KeyReads(HttpContext http, KeyRequest request, KeyCalls ca
             return;
         }
 
-        http.Response.Headers.ETag = Preconditions.TagOf(found.ModRevision);
-        if (conditions.FailsMatch(found.ModRevision))
+        var tag = EntityTag.Of(found);
+        KeyResponses.SetTag(http.Response, tag);
+        if (conditions.FailsMatch(tag))
         {
             await KeyResponses.WriteError(http, KeyErrors.PreconditionFailed);
         }
-        else if (conditions.FailsNoneMatch(found.ModRevision))
+        else if (conditions.FailsNoneMatch(tag))
         {
             http.Response.StatusCode = StatusCodes.Status304NotModified;
         }

@@ -43,7 +43,7 @@ internal sealed class KeyRequest
     }
 
     public bool Flag(string name) => _query.TryGetValue(name, out var value)
-        && value.ToString() switch
+        && value.ToString().ToLowerInvariant() switch
         {
             "" or "true" or "1" => true,
             "false" or "0" => false,

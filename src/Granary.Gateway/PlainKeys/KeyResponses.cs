@@ -14,6 +14,7 @@ namespace Granary.Gateway.PlainKeys;
 internal static class KeyResponses
 {
     public const string RevisionHeader = "Granary-Revision";
+    public const string ModRevisionHeader = "Granary-Mod-Revision";
 
     /// <summary>Sets the headers that keep a browser from running a stored value, and a cache from serving an outdated one.</summary>
     public static void Protect(HttpResponse response)
@@ -27,6 +28,12 @@ internal static class KeyResponses
     }
 
     public static void SetRevision(HttpResponse response, ResponseHeader header) => response.Headers[RevisionHeader] = header.Revision.ToString(CultureInfo.InvariantCulture);
+
+    public static void SetTag(HttpResponse response, EntityTag tag)
+    {
+        response.Headers.ETag = tag.ToString();
+        response.Headers[ModRevisionHeader] = tag.ModRevision.ToString(CultureInfo.InvariantCulture);
+    }
 
     public static Task Write(HttpContext http, ReadOnlyMemory<byte> body, string type)
     {

@@ -9,27 +9,29 @@ namespace Granary.Gateway.PlainKeys;
 /// <summary>Serves PUT and DELETE under /kv/. A write with a precondition is a txn.</summary>
 internal sealed class KeyWrites(HttpContext http, KeyRequest request, KeyCalls calls)
 {
-    private readonly Preconditions _conditions = new(http.Request.Headers);
+    private readonly Preconditions _conditions = new(http.Request.Headers, isWrite: true);
+    private bool _hasCalled;
 
     public async Task Put(int maxBytes)
     {
         request.Allow("ttl");
-        var (ttl, compares) = (request.Number("ttl"), _conditions.ComparesFor(request.Key));
+        var ttl = request.Number("ttl");
         var put = new PutRequest { Key = request.Key, Value = await ReadBody(maxBytes) };
-        put.Lease = ttl is null ? 0 : (await calls.Unary<LeaseGrantResponse>("Lease/LeaseGrant", new LeaseGrantRequest { TTL = ttl.Value })).ID;
+        var compares = await Compares();
+        put.Lease = ttl is null ? 0 : (await Call<LeaseGrantResponse>("Lease/LeaseGrant", new LeaseGrantRequest { TTL = ttl.Value })).ID;
         try
         {
             var header = compares.Count == 0
-                ? (await calls.Unary<PutResponse>("KV/Put", put, isCounted: ttl is null)).Header
-                : (await WriteIf(compares, new RequestOp { RequestPut = put }, isCounted: ttl is null)).Header;
+                ? (await Call<PutResponse>("KV/Put", put)).Header
+                : (await WriteIf(compares, new RequestOp { RequestPut = put })).Header;
             KeyResponses.SetRevision(http.Response, header);
-            http.Response.Headers.ETag = Preconditions.TagOf(header.Revision);
+            KeyResponses.SetTag(http.Response, EntityTag.Of(header.Revision, put.Value));
             http.Response.StatusCode = _conditions.IsCreateOnly ? StatusCodes.Status201Created : StatusCodes.Status204NoContent;
         }
         catch (EtcdException exception) when (put.Lease != 0 && IsRejection(exception.Error))
         {
             // If this fails, the lease expires.
-            Task revocation = calls.Unary<LeaseRevokeResponse>("Lease/LeaseRevoke", new LeaseRevokeRequest { ID = put.Lease }, isCounted: false);
+            Task revocation = Call<LeaseRevokeResponse>("Lease/LeaseRevoke", new LeaseRevokeRequest { ID = put.Lease });
             await revocation.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             throw;
         }
@@ -38,9 +40,9 @@ internal sealed class KeyWrites(HttpContext http, KeyRequest request, KeyCalls c
     public async Task Delete()
     {
         request.Allow();
-        var (deletion, compares) = (new DeleteRangeRequest { Key = request.Key }, _conditions.ComparesFor(request.Key));
-        var txn = compares.Count == 0 ? null : await WriteIf(compares, new RequestOp { RequestDeleteRange = deletion }, isCounted: true);
-        var response = txn?.Responses[0].ResponseDeleteRange ?? await calls.Unary<DeleteRangeResponse>("KV/DeleteRange", deletion);
+        var (deletion, compares) = (new DeleteRangeRequest { Key = request.Key }, await Compares());
+        var txn = compares.Count == 0 ? null : await WriteIf(compares, new RequestOp { RequestDeleteRange = deletion });
+        var response = txn?.Responses[0].ResponseDeleteRange ?? await Call<DeleteRangeResponse>("KV/DeleteRange", deletion);
         KeyResponses.SetRevision(http.Response, txn?.Header ?? response.Header);
         EtcdException.ThrowIf(response.Deleted == 0 ? KeyErrors.NotFound : null);
         http.Response.StatusCode = StatusCodes.Status204NoContent;
@@ -50,16 +52,36 @@ internal sealed class KeyWrites(HttpContext http, KeyRequest request, KeyCalls c
     private static bool IsRejection(EtcdError error) =>
         error == KeyErrors.PreconditionFailed || error.Code is StatusCode.InvalidArgument or StatusCode.PermissionDenied or StatusCode.ResourceExhausted;
 
-    private async Task<TxnResponse> WriteIf(List<Compare> compares, RequestOp write, bool isCounted)
+    // Only the first call of a request counts against the user's rate.
+    private Task<T> Call<T>(string method, IMessage message)
+        where T : IMessage
     {
-        var current = new RequestOp { RequestRange = new RangeRequest { Key = request.Key, KeysOnly = true } };
-        var response = await calls.Unary<TxnResponse>("KV/Txn", new TxnRequest { Compare = { compares }, Success = { write }, Failure = { current } }, isCounted);
+        var isFirst = !_hasCalled;
+        _hasCalled = true;
+        return calls.Unary<T>(method, message, isCounted: isFirst);
+    }
+
+    private async Task<List<Compare>> Compares()
+    {
+        var read = _conditions.HasHash ? await Call<RangeResponse>("KV/Range", new RangeRequest { Key = request.Key }) : null;
+        return _conditions.ComparesFor(request.Key, read?.Kvs is [var found] ? EntityTag.Of(found) : null);
+    }
+
+    private async Task<TxnResponse> WriteIf(List<Compare> compares, RequestOp write)
+    {
+        var current = new RequestOp { RequestRange = new RangeRequest { Key = request.Key } };
+        var txn = new TxnRequest { Compare = { compares }, Success = { write }, Failure = { current } };
+        var response = await Call<TxnResponse>("KV/Txn", txn);
         if (response.Succeeded)
         {
             return response;
         }
 
-        http.Response.Headers.ETag = response.Responses[0].ResponseRange.Kvs is [var found] ? Preconditions.TagOf(found.ModRevision) : null;
+        if (response.Responses[0].ResponseRange.Kvs is [var found])
+        {
+            KeyResponses.SetTag(http.Response, EntityTag.Of(found));
+        }
+
         throw new EtcdException(KeyErrors.PreconditionFailed);
     }
 

@@ -42,6 +42,11 @@ internal sealed class PlainKeysEndpoint(RpcMethods methods, RequestPipeline pipe
         }
     }
 
+    // In HTTP the name of a scheme is case-insensitive, unlike in etcd's API.
+    private static string? BearerToken(HttpRequest request) =>
+        request.Headers.Authorization.ToString().Split(' ', 2, StringSplitOptions.TrimEntries) is [var scheme, var token]
+        && scheme.Equals("Bearer", StringComparison.OrdinalIgnoreCase) ? token : null;
+
     private async Task Dispatch(HttpContext http)
     {
         var method = http.Request.Method;
@@ -52,7 +57,8 @@ internal sealed class PlainKeysEndpoint(RpcMethods methods, RequestPipeline pipe
         }
 
         var (request, calls) = (new KeyRequest(http), new KeyCalls(http, methods, pipeline));
-        calls.Token = await _logins.TokenFor(http.Request, login => calls.Unary<AuthenticateResponse>("Auth/Authenticate", login));
+        calls.Token = BearerToken(http.Request)
+            ?? await _logins.TokenFor(http.Request, login => calls.Unary<AuthenticateResponse>("Auth/Authenticate", login));
         await (method switch
         {
             "PUT" => new KeyWrites(http, request, calls).Put(options.MaxRequestBytes),
