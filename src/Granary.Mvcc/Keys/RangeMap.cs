@@ -82,8 +82,17 @@ public sealed class RangeMap
     }
 
     /// <summary>The keys that a range owns.</summary>
-    public KeyRange KeysAt(int position) =>
-        new(_starts[position], position + 1 < _starts.Length ? _starts[position + 1] : KeyRange.All.End);
+    public KeyRange KeysAt(int position)
+    {
+        if (position + 1 == _starts.Length)
+        {
+            return new KeyRange(_starts[position], KeyRange.All.End);
+        }
+
+        // As an end, a zero byte would mean that there is none. Only the empty key, which never exists, sorts before that boundary.
+        var keys = new KeyRange(_starts[position], _starts[position + 1]);
+        return keys.IsOpenEnded ? new KeyRange(ByteString.Empty, ByteString.Empty) : keys;
+    }
 
     /// <summary>Creates a map that is split at the given keys. Range IDs start at 1.</summary>
     public static RangeMap SplitAt(IEnumerable<ByteString> keys)
