@@ -93,6 +93,7 @@ internal sealed partial class GranaryServer : IAsyncDisposable
     /// <exception cref="ServerFailedException">A service of the program has failed by then.</exception>
     public static async Task<GranaryServer> Start(ServerOptions options, CancellationToken cancellationToken, Action<ISiloBuilder>? configureSilo = null, bool isProgram = false)
     {
+        HomeDirectory.Ensure();
         for (; ; options = ServerRestart.OptionsAfter(options))
         {
             if (await TryStart(EngineChoice.ByDirectory(options), configureSilo, isProgram, cancellationToken) is { } server)

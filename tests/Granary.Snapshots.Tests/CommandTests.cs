@@ -121,7 +121,7 @@ public sealed class CommandTests : SnapshotTest
         Assert.Contains("in use by another process", busy.Error, StringComparison.Ordinal);
 
         await server.Kill(Stop);
-        var sound = await Tool.Granary(Stop, "check", server.DataDirectory);
+        var sound = await Tool.Granary(Stop, "check", "--data-dir", server.DataDirectory);
         MustSucceed(sound);
         Assert.Contains("is consistent", sound.Output, StringComparison.Ordinal);
 

@@ -1,6 +1,8 @@
 namespace Granary.Backup.Targets;
 
-/// <summary>The location of a backup: <c>file:///DIR</c> or <c>s3://BUCKET/PREFIX</c>. It never holds credentials, so it may be logged.</summary>
+/// <summary>
+/// The location of a backup: a directory, <c>file:///DIR</c> or <c>s3://BUCKET/PREFIX</c>. It never holds credentials, so it may be logged.
+/// </summary>
 public sealed record BackupUrl
 {
     private const string FileScheme = "file://";
@@ -13,6 +15,9 @@ public sealed record BackupUrl
 
     /// <summary>The full path of a <c>file</c> URL; null for S3.</summary>
     public string? Directory { get; private init; }
+
+    /// <summary>Whether the directory was given relative to the working directory.</summary>
+    public bool IsRelative { get; private init; }
 
     internal string Bucket { get; private init; } = "";
 
@@ -33,10 +38,22 @@ public sealed record BackupUrl
             return ParseS3(text);
         }
 
+        if (text.StartsWith('~'))
+        {
+            throw new FormatException("~ is not expanded in a backup location: write the full path");
+        }
+
+        // A colon before the first slash is a mistyped URL or another tool's remote location, which must not become a local directory.
+        var isRelative = text.Split('/')[0] is var first && !string.IsNullOrWhiteSpace(first) && !first.Contains(':');
         var path = text.StartsWith(FileScheme, StringComparison.OrdinalIgnoreCase) ? Uri.UnescapeDataString(text[FileScheme.Length..]) : text;
-        return path.StartsWith('/') && !path.Contains('\0', StringComparison.Ordinal)
-            ? new BackupUrl(text) { Directory = Path.TrimEndingDirectorySeparator(Path.GetFullPath(path)) }
-            : throw new FormatException("a backup URL is file:///DIR, with an absolute path after the two slashes, or s3://BUCKET/PREFIX");
+        if (!(isRelative || path.StartsWith('/')) || path.Contains('\0', StringComparison.Ordinal))
+        {
+            throw new FormatException(
+                "a backup location is a directory, file:///DIR with an absolute path after the two slashes, or s3://BUCKET/PREFIX");
+        }
+
+        var directory = Path.TrimEndingDirectorySeparator(Path.GetFullPath(path));
+        return new BackupUrl(isRelative ? directory : text) { Directory = directory, IsRelative = isRelative };
     }
 
     /// <summary>Creates the client, which connects on the first request.</summary>

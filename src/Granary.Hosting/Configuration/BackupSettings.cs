@@ -42,6 +42,10 @@ internal static class BackupSettings
         {
             throw new SettingsException($"--backup-url: {directory} is in the data directory, and would be lost with it: choose a directory on another disk");
         }
+        else if (url.IsRelative)
+        {
+            warn($"--backup-url is a relative path, so the backup goes to the local directory {url}. A bucket is s3://BUCKET/PREFIX");
+        }
     }
 
     private static bool IsWithin(string path, string directory) =>

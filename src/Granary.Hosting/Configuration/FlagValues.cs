@@ -8,6 +8,9 @@ internal static partial class FlagValues
 {
     private const string Prefixes = "KMGTP";
 
+    // This many of the largest unit still fit into a decimal.
+    private const decimal MaxUnits = 1e13m;
+
     // The range of Go's durations.
     private static readonly TimeSpan LongestDuration = TimeSpan.FromDays(290 * 365);
 
@@ -19,6 +22,9 @@ internal static partial class FlagValues
 
     public static long Long(string text) => InRange(text, Number(text), long.MinValue, long.MaxValue, "a number");
 
+    public static long Count(string text, long minimum, long maximum) =>
+        InRange(text, Number(text), minimum, maximum, $"a whole number of at least {minimum}");
+
     /// <summary>Parses a limit for which 0 selects the default, as in etcd. A value above what the server can use is reduced to that.</summary>
     public static int Limit(string text, int whenZero) => UnsignedLong(text) is > 0 and var value ? (int)Math.Min(value, int.MaxValue) : whenZero;
 
@@ -26,10 +32,11 @@ internal static partial class FlagValues
     public static long Bytes(string text, long minimum = 1, long maximum = long.MaxValue)
     {
         var bytes = Number(text);
-        if (bytes is null && Size().Match(text) is { Success: true, Groups: var parts } && decimal.TryParse(parts[1].Value, CultureInfo.InvariantCulture, out var count))
+        if (bytes is null && Size().Match(text.Trim()) is { Success: true, Groups: var parts })
         {
             var power = parts[2].Success ? Prefixes.IndexOf(parts[2].Value, StringComparison.OrdinalIgnoreCase) + 1 : 0;
-            bytes = decimal.Floor(count * (decimal)Math.Pow(parts[3].Success ? 1024 : 1000, power));
+            var count = CountOfUnits(parts[1].Value, isBytes: power == 0);
+            bytes = count < MaxUnits ? decimal.Floor(count.Value * (decimal)Math.Pow(parts[3].Success ? 1024 : 1000, power)) : null;
         }
 
         var range = maximum < long.MaxValue ? $" from {minimum} to {maximum} bytes" : minimum > 0 ? " above 0" : "";
@@ -75,11 +82,18 @@ internal static partial class FlagValues
 
     /// <summary>
     /// Parses an integer in decimal, hexadecimal or exponent form; null if the text is not an integer. Helm writes large numbers as
-    /// 8.589934592e+09.
+    /// 8.589934592e+09. Thousands may be separated, but not by a single point: 50.000 is 50 in some countries and 50000 in others.
     /// </summary>
     public static decimal? Number(string text)
     {
-        var digits = text.Replace("_", "", StringComparison.Ordinal);
+        text = text.Trim();
+        if (OnePointGroup().IsMatch(text))
+        {
+            return null;
+        }
+
+        var separator = Grouped().Match(text) is { Success: true } grouped ? grouped.Groups[1].Value : "_";
+        var digits = text.Replace(separator, "", StringComparison.Ordinal);
         if (digits is ['0', 'x' or 'X', .. var hexadecimal])
         {
             return ulong.TryParse(hexadecimal, NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture, out var bits) ? bits : null;
@@ -108,10 +122,53 @@ internal static partial class FlagValues
         return urls;
     }
 
-    private static long InRange(string text, decimal? value, long minimum, long maximum, string expected) =>
-        value >= minimum && value <= maximum ? (long)value.Value : throw new FormatException($"\"{text}\" is not {expected}");
+    // Before a larger unit than bytes a fraction is common, so there a single point is a decimal point, and a single comma may be one.
+    private static decimal? CountOfUnits(string text, bool isBytes)
+    {
+        if (!(isBytes && OnePointGroup().IsMatch(text))
+            && decimal.TryParse(text, NumberStyles.AllowDecimalPoint, CultureInfo.InvariantCulture, out var count))
+        {
+            return count;
+        }
 
-    [GeneratedRegex(@"^([0-9]{1,12}(?:\.[0-9]{1,12})?) ?(?:([KMGTP])(i)?B?|B)$", RegexOptions.IgnoreCase | RegexOptions.CultureInvariant)]
+        return !isBytes && text.AsSpan().Count(',') == 1 ? null : Number(text);
+    }
+
+    private static long InRange(string text, decimal? value, long minimum, long maximum, string expected)
+    {
+        if (value >= minimum && value <= maximum)
+        {
+            return (long)value.Value;
+        }
+
+        if (value is null && OneSeparator().Match(text.Trim()) is { Success: true, Groups: var parts })
+        {
+            var (whole, rest, unit) = (parts[1].Value, parts[3].Value, parts[4].Value);
+            var fraction = $"{whole}.{rest}".TrimEnd('0').TrimEnd('.');
+            var other = rest == "000" || unit.Trim() is not ("" or "B" or "b") ? $" or {fraction}{unit}" : "";
+            throw new FormatException(
+                $"\"{text}\" is ambiguous, because \"{parts[2]}\" can separate thousands or decimals: write {whole}{rest}{unit}{other}");
+        }
+
+        var hint = value switch
+        {
+            null when text.Contains(',', StringComparison.Ordinal) => "; a comma can only separate thousands",
+            _ when value > maximum => $"; the maximum is {maximum}",
+            _ => "",
+        };
+        throw new FormatException($"\"{text}\" is not {expected}{hint}");
+    }
+
+    [GeneratedRegex(@"^[+-]?[1-9][0-9]{0,2}([,.' \u00a0\u202f\u2019])[0-9]{3}(?:\1[0-9]{3})*$")]
+    private static partial Regex Grouped();
+
+    [GeneratedRegex(@"^[+-]?[1-9][0-9]{0,2}\.[0-9]{3}$")]
+    private static partial Regex OnePointGroup();
+
+    [GeneratedRegex("^([1-9][0-9]{0,2})([.,])([0-9]{3})( ?(?:[KMGTP]i?)?B?)$", RegexOptions.IgnoreCase | RegexOptions.CultureInvariant)]
+    private static partial Regex OneSeparator();
+
+    [GeneratedRegex(@"^([0-9]\P{L}*?)\s?(?:([KMGTP])(i)?B?|B)$", RegexOptions.IgnoreCase | RegexOptions.CultureInvariant)]
     private static partial Regex Size();
 
     [GeneratedRegex(@"^[+-]?(?:([0-9]+(?:\.[0-9]*)?|\.[0-9]+)(ns|us|\u00b5s|\u03bcs|ms|s|m|h|d))+$")]

@@ -160,7 +160,8 @@ internal static class Flags
         ]),
         new("Backup",
         [
-            new("backup-url", "URL", "Back up continuously to file:///DIR or s3://BUCKET/PREFIX. Give every member the same location (default: off).",
+            new("backup-url", "URL",
+                "Back up continuously to DIR, file:///DIR or s3://BUCKET/PREFIX. Give every member the same location (default: off).",
                 (o, v) => o with { Backup = o.Backup with { Url = BackupUrl.Parse(v) } }, IsOwn: true),
             new("backup-interval", "DURATION", "Maximum age of a write that is not in the backup yet; at least 100ms (default: 10s).",
                 (o, v) => o with { Backup = o.Backup with { Interval = BackupSettings.Period(v, Interval) } }, IsOwn: true),

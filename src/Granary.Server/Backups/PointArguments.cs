@@ -1,19 +1,19 @@
 using System.CommandLine;
-using System.Globalization;
-using System.Text.RegularExpressions;
 using Granary.Backup.Histories;
 using Granary.Backup.Restoring;
 using Granary.Hosting.Configuration;
+using Granary.Server.Commands;
 
 namespace Granary.Server.Backups;
 
 /// <summary>The options that select the point to restore.</summary>
-internal sealed partial class PointArguments
+internal sealed class PointArguments
 {
     /// <summary>How the help describes a time.</summary>
     public const string TimeHelp = "RFC 3339, such as 2030-01-31T12:00:00Z, or a duration before now, such as 15m";
 
-    private readonly Option<long?> _revision = new("--to-revision") { Description = "The revision to restore. To undo a write, pass its revision minus 1.", HelpName = "N" };
+    private readonly Option<long?> _revision =
+        NumberOptions.Count("--to-revision", "The revision to restore. To undo a write, pass its revision minus 1.", minimum: 1);
 
     private readonly Option<string> _time = new("--to-time")
     {
@@ -26,7 +26,7 @@ internal sealed partial class PointArguments
     public static DateTimeOffset ParseTime(string option, string text)
     {
         var now = TimeProvider.System.GetUtcNow();
-        if (Rfc3339().IsMatch(text) && DateTimeOffset.TryParse(text.ToUpperInvariant(), CultureInfo.InvariantCulture, out var time))
+        if (Timestamps.Parse(text) is { } time)
         {
             return time <= now ? time : throw new SettingsException($"{option}: {text} is in the future; it is now {RestorePoint.Format(now)}");
         }
@@ -37,7 +37,8 @@ internal sealed partial class PointArguments
         }
         catch (FormatException)
         {
-            throw new SettingsException($"{option}: \"{text}\" is not a time with a time zone. Write {TimeHelp}");
+            throw UsageErrors.Exception(
+                $"{option}: \"{text}\" is not a time with a time zone, which is Z, UTC or an offset such as +01:00. Write {TimeHelp}");
         }
     }
 
@@ -48,16 +49,12 @@ internal sealed partial class PointArguments
     }
 
     /// <summary>Whether the point depends on when the command runs.</summary>
-    public bool IsRelative(ParseResult parsed) => parsed.GetValue(_time) is { } time && !Rfc3339().IsMatch(time);
+    public bool IsRelative(ParseResult parsed) => parsed.GetValue(_time) is { } time && Timestamps.Parse(time) is null;
 
     /// <exception cref="SettingsException">The options are invalid.</exception>
     public RestoreTarget Read(ParseResult parsed) => (parsed.GetValue(_revision), parsed.GetValue(_time)) switch
     {
-        (not null, not null) => throw new SettingsException("pass either --to-revision or --to-time"),
-        ( < 1, _) => throw new SettingsException("--to-revision must be at least 1"),
+        (not null, not null) => throw UsageErrors.Exception("pass either --to-revision or --to-time"),
         (var revision, var time) => new RestoreTarget(revision, time is null ? null : ParseTime(_time.Name, time)),
     };
-
-    [GeneratedRegex(@"^[0-9]{4}-[0-9]{2}-[0-9]{2}[Tt ][0-9]{2}:[0-9]{2}(:[0-9]{2}(\.[0-9]+)?)?([Zz]|[+-][0-9]{2}:?[0-9]{2})$")]
-    private static partial Regex Rfc3339();
 }

@@ -18,14 +18,23 @@ internal static class CheckCommand
 
     public static Command Create()
     {
-        var directory = new Argument<string>("DIR") { Description = "The data directory." };
+        var directory = new Argument<string>("DIR") { Description = "The data directory.", Arity = ArgumentArity.ZeroOrOne };
+        var flag = new Option<string>("--data-dir") { Description = "The data directory, as an alternative to DIR.", HelpName = "DIR" };
         var command = new Command(
             "check", "Verify a data directory offline: the checksums of the log and the store, and the consistency of keys, history, events and leases. Changes nothing. The exit code is 1 if it is damaged.")
         {
-            directory,
+            directory, flag,
         };
-        command.SetAction((parsed, cancellationToken) => CommandErrors.Run(() => Run(parsed.GetValue(directory)!, cancellationToken), cancellationToken));
+        command.SetAction((parsed, cancellationToken) =>
+            CommandErrors.Run(() => Run(PathOf(parsed), cancellationToken), cancellationToken));
         return command;
+
+        string PathOf(ParseResult parsed) => (parsed.GetValue(directory), parsed.GetValue(flag)) switch
+        {
+            ({ Length: > 0 } path, null) => path,
+            (null, { Length: > 0 } path) => path,
+            _ => throw UsageErrors.Exception("pass one data directory, either as DIR or as --data-dir DIR"),
+        };
     }
 
     private static async Task<int> Run(string path, CancellationToken cancellationToken)

@@ -42,7 +42,7 @@ internal static class CommandErrors
             or MigrationException or BackupException)
         {
             await Console.Error.WriteLineAsync($"granary: {SystemErrors.Describe(exception)}");
-            return Failed;
+            return exception is SettingsException invalid ? invalid.ExitCode : Failed;
         }
     }
 }

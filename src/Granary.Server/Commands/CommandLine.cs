@@ -4,6 +4,7 @@ using Granary.Api;
 using Granary.Hosting;
 using Granary.Hosting.Configuration;
 using Granary.Hosting.Logging;
+using Granary.Hosting.Tls;
 using Granary.Server.Backups;
 
 namespace Granary.Server.Commands;
@@ -11,7 +12,6 @@ namespace Granary.Server.Commands;
 /// <summary>Parses the arguments of <c>granary</c> and runs the command that they select.</summary>
 internal static class CommandLine
 {
-    private const int UsageExitCode = 2;
     private const string VersionFlag = "--version";
 
     /// <param name="args">The program's arguments.</param>
@@ -34,8 +34,10 @@ internal static class CommandLine
             var standardError = command is RootCommand or { Name: ServeCommand.Name } ? ServeCommand.StandardErrorOf(parsed) : new StandardError(LogFormat.Text);
             standardError.Fail(error);
             standardError.Tell($"run \"{PathOf(command)} --help\" for usage");
-            return UsageExitCode;
+            return UsageErrors.ExitCode;
         }
+
+        HomeDirectory.Ensure();
 
         // The library would handle signals only after the command's first await.
         using var termination = new Termination(GranaryServer.ExitTimeout);
@@ -69,15 +71,12 @@ internal static class CommandLine
         }
 
         var helpOption = root.Options.OfType<HelpOption>().Single();
+        helpOption.Aliases.Remove(Arguments.SlashHelp);
         helpOption.Action = new HelpScreens((HelpAction)helpOption.Action!);
         root.Options.Remove(root.Options.OfType<VersionOption>().Single());
         root.Options.Add(new Option<bool>(VersionFlag));
-        return root.Parse([.. args.Select(DoubleDash)]);
+        return root.Parse(Arguments.Normalize(root, args), new ParserConfiguration { ResponseFileTokenReplacer = null });
     }
-
-    /// <summary>Gives a long flag its second dash, because etcd also accepts one.</summary>
-    public static string DoubleDash(string arg) =>
-        arg.Length > 2 && arg[0] == '-' && arg[1] != '-' && char.IsAsciiLetter(arg[1]) ? "-" + arg : arg;
 
     // Tools that manage etcd parse the first line.
     private static void PrintVersion()

@@ -3,6 +3,7 @@ using System.Security.Authentication;
 using Granary.Client;
 using Granary.Client.Connections;
 using Granary.Hosting.Configuration;
+using Granary.Mvcc.Errors;
 using Grpc.Core;
 
 namespace Granary.Server.Commands;
@@ -22,6 +23,12 @@ internal static class ConnectionFailure
 
     public static string Of(GranaryException exception)
     {
+        if (exception.Message == EtcdError.UserEmpty.Text)
+        {
+            return $"the server has authentication enabled ({exception.Message}): log in with --user NAME, which asks for the password, "
+                + "or with --user NAME:PASSWORD. The target of an import takes --to-user";
+        }
+
         var cause = exception.InnerException is RpcException call ? call.Status.DebugException : exception.InnerException;
         if (Failures.IsConnectTimeout(cause) || cause is HttpRequestException { HttpRequestError: HttpRequestError.ConnectionError, InnerException: null })
         {

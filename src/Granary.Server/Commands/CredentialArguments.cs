@@ -7,7 +7,17 @@ namespace Granary.Server.Commands;
 /// <param name="prefix">A prefix for the option names, for a command that connects to two servers.</param>
 internal sealed class CredentialArguments(string server, string prefix = "")
 {
-    private readonly Option<string> _user = new($"--{prefix}user") { Description = $"User and password, if {server} has authentication enabled.", HelpName = "NAME:PASSWORD" };
+    private readonly Option<string> _user = new($"--{prefix}user")
+    {
+        Description = $"The user, if {server} has authentication enabled. A missing password is read from the terminal or standard input.",
+        HelpName = "NAME[:PASSWORD]",
+    };
+
+    private readonly Option<string> _password = new($"--{prefix}password")
+    {
+        Description = $"The password. With it, all of --{prefix}user is the name.",
+        HelpName = "PASSWORD",
+    };
 
     private readonly Option<string> _authority = new($"--{prefix}cacert")
     {
@@ -20,12 +30,53 @@ internal sealed class CredentialArguments(string server, string prefix = "")
 
     public void AddTo(Command command)
     {
-        foreach (var option in (Option[])[_user, _authority, _certificate, _key])
+        foreach (var option in (Option[])[_user, _password, _authority, _certificate, _key])
         {
             command.Options.Add(option);
         }
     }
 
-    public EndpointOptions Read(ParseResult parsed, string endpoint) =>
-        new(endpoint, parsed.GetValue(_user), parsed.GetValue(_authority), parsed.GetValue(_certificate), parsed.GetValue(_key), prefix);
+    /// <summary>Reads the options, and prompts for a missing password.</summary>
+    /// <exception cref="Hosting.Configuration.SettingsException">There is only a user, or only a password.</exception>
+    public EndpointOptions Read(ParseResult parsed, string endpoint, string? defaultUser = null, string? defaultPassword = null)
+    {
+        var (user, password) = Login(parsed.GetValue(_user), parsed.GetValue(_password), defaultUser, defaultPassword);
+        return new(endpoint, user, parsed.GetValue(_authority), parsed.GetValue(_certificate), parsed.GetValue(_key), prefix)
+        {
+            Password = password,
+        };
+    }
+
+    private (string? User, string? Password) Login(string? given, string? password, string? defaultUser, string? defaultPassword)
+    {
+        if ((given ?? defaultUser) is not { Length: > 0 } user)
+        {
+            return string.IsNullOrEmpty(password) ? default : throw UsageErrors.Exception($"{_password.Name} needs {_user.Name} NAME");
+        }
+
+        if (!string.IsNullOrEmpty(password))
+        {
+            return (user, password);
+        }
+
+        if (defaultPassword is not null && given?.Contains(':', StringComparison.Ordinal) is not true)
+        {
+            return (user, defaultPassword);
+        }
+
+        if (user.Split(':', 2) is [var name, var included])
+        {
+            return (name, included);
+        }
+
+        // A health check that only inherits a user's name must not wait for input.
+        if (given is null && Console.IsInputRedirected)
+        {
+            return default;
+        }
+
+        return PasswordPrompt.Read($"Password of {user} on {server}: ") is { Length: > 0 } typed
+            ? (user, typed)
+            : throw UsageErrors.Exception($"no password was entered: type it, or pass {_user.Name} NAME:PASSWORD or {_password.Name}");
+    }
 }

@@ -1,5 +1,6 @@
 using System.CommandLine;
-using Granary.Hosting.Configuration;
+using Granary.Client;
+using Granary.Mvcc.Errors;
 using Granary.Mvcc.Keys;
 using Granary.Protos.Admin;
 
@@ -13,23 +14,62 @@ internal static class LimitCommand
     private static Command Set()
     {
         var (prefix, user) = SubjectOptions();
-        var bytes = new Option<string>("--max-bytes") { Description = "For a prefix: the size of its current keys and values, such as 100MB or 1GiB.", HelpName = "SIZE" };
-        var keys = new Option<string>("--max-keys") { Description = "For a prefix: the number of its keys.", HelpName = "N" };
-        var rate = new Option<string>("--max-rate") { Description = "For a user: the requests per second that each member serves.", HelpName = "N" };
+        var bytes = NumberOptions.Size("--max-bytes", "For a prefix: the size of its current keys and values, such as 100MB or 1GiB.");
+        var keys = NumberOptions.Count("--max-keys", "For a prefix: the number of its keys.", minimum: 1);
+        var rate = NumberOptions.Count("--max-rate", "For a user: the requests per second that each member serves.", 1, int.MaxValue);
         var command = new Command("set", "Set the limit of a prefix or a user. It replaces the previous limit as a whole.") { prefix, user, bytes, keys, rate };
         return ServerArguments.WithAction(command, async (parsed, admin, cancellationToken) =>
         {
-            var maxima = (Maximum(parsed, bytes, static text => FlagValues.Bytes(text)), Maximum(parsed, keys, Positive), Maximum(parsed, rate, Positive));
-            await ((parsed.GetValue(prefix), parsed.GetValue(user), maxima) switch
+            var maxima = (parsed.GetValue(bytes) ?? 0, parsed.GetValue(keys) ?? 0, parsed.GetValue(rate) ?? 0);
+            var limit = (parsed.GetValue(prefix), parsed.GetValue(user), maxima) switch
             {
-                ({ } text, null, (var maxBytes, var maxKeys, 0)) when maxBytes > 0 || maxKeys > 0 => admin.SetQuotaAsync(KeyText.Unescape(text).Memory, maxBytes, maxKeys, cancellationToken),
-                (null, { } name, (0, 0, > 0 and var maxRate)) => admin.SetRateLimitAsync(name, maxRate, cancellationToken),
-                _ => throw new SettingsException("pass either --prefix with --max-bytes or --max-keys, or --for-user with --max-rate"),
-            });
-            Console.WriteLine("The limit is set.");
+                ({ } text, null, (var maxBytes, var maxKeys, 0)) when maxBytes > 0 || maxKeys > 0 =>
+                    new Limit { Prefix = KeyText.Unescape(text), MaxBytes = maxBytes, MaxKeys = maxKeys },
+                (null, { } name, (0, 0, > 0 and var maxRate)) => new Limit { User = name, MaxRequestsPerSecond = maxRate },
+                _ => throw UsageErrors.Exception("pass either --prefix with --max-bytes or --max-keys, or --for-user with --max-rate"),
+            };
+            var previous = await Find(admin, limit, cancellationToken);
+            await (limit.HasUser
+                ? admin.SetRateLimitAsync(limit.User, limit.MaxRequestsPerSecond, cancellationToken)
+                : admin.SetQuotaAsync(limit.Prefix.Memory, limit.MaxBytes, limit.MaxKeys, cancellationToken));
+            PrintChange(previous, limit);
         });
+    }
 
-        static long Positive(string text) => FlagValues.PositiveInt(text);
+    private static async Task<Limit?> Find(IKeyspaceAdministration admin, Limit subject, CancellationToken cancellationToken)
+    {
+        try
+        {
+            return (await admin.ListLimitsAsync(cancellationToken)).Select(static status => status.Limit)
+                .FirstOrDefault(limit => (limit.HasUser, limit.User, limit.Prefix) == (subject.HasUser, subject.User, subject.Prefix));
+        }
+        catch (GranaryException exception) when (exception.Message == EtcdError.TooManyRequests.Text)
+        {
+            // An administrator who has exceeded their own rate must still be able to raise it.
+            Reports.Warn(["the previous limit cannot be shown, because your request rate is exceeded"]);
+            return null;
+        }
+    }
+
+    private static void PrintChange(Limit? previous, Limit limit)
+    {
+        var scope = limit is { HasUser: false, Prefix.IsEmpty: true } ? " (the whole keyspace)" : "";
+        Console.WriteLine($"The limit is set. The {SubjectOf(limit)}{scope} is limited to {MaximaOf(limit)}.");
+        if (previous is null || previous.Equals(limit))
+        {
+            return;
+        }
+
+        Console.WriteLine($"The previous limit was {MaximaOf(previous)}.");
+        if (previous.MaxBytes > 0 && limit.MaxBytes == 0)
+        {
+            Console.WriteLine($"The size is no longer limited. To keep both limits, add --max-bytes {previous.MaxBytes}.");
+        }
+
+        if (previous.MaxKeys > 0 && limit.MaxKeys == 0)
+        {
+            Console.WriteLine($"The number of keys is no longer limited. To keep both limits, add --max-keys {previous.MaxKeys}.");
+        }
     }
 
     private static Command List()
@@ -62,7 +102,7 @@ internal static class LimitCommand
             {
                 ({ } text, null) => admin.RemoveQuotaAsync(KeyText.Unescape(text).Memory, cancellationToken),
                 (null, { } name) => admin.RemoveRateLimitAsync(name, cancellationToken),
-                _ => throw new SettingsException("pass either --prefix or --for-user"),
+                _ => throw UsageErrors.Exception("pass either --prefix or --for-user"),
             });
             Console.WriteLine("The limit is removed.");
         });
@@ -72,23 +112,25 @@ internal static class LimitCommand
         new("--prefix") { Description = @"The prefix of a quota; """" for the whole keyspace. \xNN stands for any byte.", HelpName = "PREFIX" },
         new("--for-user") { Description = "The user of a request rate.", HelpName = "NAME" });
 
-    private static long Maximum(ParseResult parsed, Option<string> option, Func<string, long> parse)
+    private static string SubjectOf(Limit limit) =>
+        limit.HasUser ? $"user {Reports.Name(limit.User)}" : $"prefix {KeyText.Quoted(limit.Prefix)}";
+
+    private static string MaximaOf(Limit limit)
     {
-        try
-        {
-            return parsed.GetValue(option) is { } text ? parse(text) : 0;
-        }
-        catch (FormatException exception)
-        {
-            throw new SettingsException($"{option.Name}: {exception.Message}");
-        }
+        (long Value, string Unit)[] maxima =
+        [
+            (limit.MaxKeys, "keys"),
+            (limit.MaxBytes, $"bytes ({Reports.Size(limit.MaxBytes)})"),
+            (limit.MaxRequestsPerSecond, "requests per second on each member"),
+        ];
+        return string.Join(" and ", from max in maxima where max.Value > 0 select $"{Reports.Count(max.Value)} {max.Unit}");
     }
 
     private static string[] RowOf(LimitStatus status) => status.Limit is { HasUser: true } rate
-        ? [$"user {Reports.Name(rate.User)}", "", "", "", "", Reports.Count(rate.MaxRequestsPerSecond)]
+        ? [SubjectOf(rate), "", "", "", "", Reports.Count(rate.MaxRequestsPerSecond)]
         :
         [
-            $"prefix {KeyText.Quoted(status.Limit.Prefix)}",
+            SubjectOf(status.Limit),
             status.Counting ? "counting" : Reports.Count(status.UsedKeys),
             status.Limit.MaxKeys == 0 ? "" : Reports.Count(status.Limit.MaxKeys),
             status.Counting ? "counting" : Reports.Size(status.UsedBytes),

@@ -22,7 +22,7 @@ internal sealed class RemoteServer : IDisposable
     public GrpcCalls Calls { get; }
 
     /// <summary>Creates the client, which connects on the first call.</summary>
-    /// <exception cref="SettingsException">The endpoint, the user or a certificate is invalid.</exception>
+    /// <exception cref="SettingsException">The endpoint or a certificate is invalid.</exception>
     public static RemoteServer Open(EndpointOptions options, TimeSpan? callTimeout = null)
     {
         var address = options.Endpoint.Contains("://", StringComparison.Ordinal) ? options.Endpoint : "http://" + options.Endpoint;
@@ -43,7 +43,7 @@ internal sealed class RemoteServer : IDisposable
         };
         if (options.User is { } user)
         {
-            (client.UserName, client.Password) = user.Split(':', 2) is [var name, var password] ? (name, password) : throw new SettingsException("a user is given as NAME:PASSWORD");
+            (client.UserName, client.Password) = (user, options.Password);
         }
 
         return new RemoteServer(address, new GrpcCalls(client, TimeProvider.System));

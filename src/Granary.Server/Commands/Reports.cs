@@ -29,6 +29,14 @@ internal static class Reports
         AnsiConsole.Write(report);
     }
 
+    public static void Warn(IEnumerable<string> warnings)
+    {
+        foreach (var warning in warnings)
+        {
+            Console.Error.WriteLine($"granary: warning: {warning}");
+        }
+    }
+
     /// <summary>A table whose columns after the first <paramref name="textColumns"/> hold figures.</summary>
     public static Table Table(int textColumns, string[] heads, IEnumerable<string[]> rows)
     {

@@ -11,11 +11,10 @@ internal sealed class RestoreArguments
         Description = "Disable authentication in the restored data. Users and roles are kept, but every client has full access until it is enabled again.",
     };
 
-    private readonly Option<ulong> _bump = new("--bump-revision")
-    {
-        Description = "Increase the revision by this amount. Choose more than the number of writes since the restored point, so that clients never see a revision twice. Requires --mark-compacted.",
-        HelpName = "N",
-    };
+    private readonly Option<long?> _bump = NumberOptions.Count(
+        "--bump-revision",
+        "Increase the revision by this amount. Choose more than the number of writes since the restored point, "
+            + "so that clients never see a revision twice. Requires --mark-compacted.");
 
     private readonly Option<bool> _mark = new("--mark-compacted") { Description = "Compact to the bumped revision: watches from older revisions are canceled, so their clients reload." };
     private readonly RestoredMember _member = new();
@@ -43,6 +42,6 @@ internal sealed class RestoreArguments
         }
 
         var (serving, founder) = _member.Check(parsed);
-        return (parsed.GetValue(_authDisabled), parsed.GetValue(_bump), serving, founder);
+        return (parsed.GetValue(_authDisabled), (ulong)(parsed.GetValue(_bump) ?? 0), serving, founder);
     }
 }

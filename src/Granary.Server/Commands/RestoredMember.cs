@@ -30,7 +30,11 @@ internal sealed class RestoredMember
 
     private readonly Option<string> _token = new("--initial-cluster-token") { Description = "Distinguishes a cluster of several members from others. A single server always gets a new cluster ID.", HelpName = "TOKEN" };
     private readonly Option<string> _walDirectory = new("--wal-dir") { Description = "Accepted for compatibility with etcdutl, and ignored.", HelpName = "DIR", Hidden = true };
-    private readonly Option<ulong> _mapSize = new("--initial-memory-map-size") { Description = "Accepted for compatibility with etcdutl, and ignored.", Hidden = true };
+    private readonly Option<string> _mapSize = new("--initial-memory-map-size")
+    {
+        Description = "Accepted for compatibility with etcdutl, and ignored.",
+        Hidden = true,
+    };
 
     public void AddTo(Command command)
     {

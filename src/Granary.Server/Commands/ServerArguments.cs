@@ -51,11 +51,17 @@ internal sealed class ServerArguments(string purpose = "Members of the cluster, 
         var given = parsed.GetValue(_endpoints);
         var inherited = given is null ? Etcdctl("ENDPOINTS") : null;
         var targets = (given ?? inherited ?? DefaultEndpoint).Split(',', StringSplitOptions.RemoveEmptyEntries | StringSplitOptions.TrimEntries);
+        if (targets.Length == 0)
+        {
+            throw new SettingsException("the list of endpoints is empty: write HOST:PORT, http://HOST:PORT or https://HOST:PORT");
+        }
 
         // etcdctl's credentials belong to etcdctl's cluster, and are not sent to endpoints on the command line.
-        return targets.Length == 0
-            ? throw new SettingsException("the list of endpoints is empty: write HOST:PORT, http://HOST:PORT or https://HOST:PORT")
-            : [.. targets.Select(target => _credentials.Read(parsed, target)).Select(options => inherited is null ? options : WithEtcdctlCredentials(options))];
+        var first = inherited is null
+            ? _credentials.Read(parsed, targets[0])
+            : _credentials.Read(parsed, targets[0], Etcdctl("USER"), Etcdctl("PASSWORD"));
+        var all = targets.Select(target => first with { Endpoint = target });
+        return [.. inherited is null ? all : all.Select(WithEtcdctlCertificates)];
     }
 
     /// <summary>Runs a command against the first server that is reachable, and returns its exit code.</summary>
@@ -87,13 +93,10 @@ internal sealed class ServerArguments(string purpose = "Members of the cluster, 
 
     private static string? Etcdctl(string setting) => Environment.GetEnvironmentVariable($"ETCDCTL_{setting}") is { Length: > 0 } value ? value : null;
 
-    private static EndpointOptions WithEtcdctlCredentials(EndpointOptions options)
+    private static EndpointOptions WithEtcdctlCertificates(EndpointOptions options)
     {
-        // For a user without a password, etcdctl would prompt. This command continues without a user.
-        var user = Etcdctl("USER") is { } name && Etcdctl("PASSWORD") is { } password ? $"{name}:{password}" : Etcdctl("USER");
         var inherited = options with
         {
-            User = options.User ?? (user?.Contains(':', StringComparison.Ordinal) is true ? user : null),
             AuthorityFile = options.AuthorityFile ?? Etcdctl("CACERT"),
             CertificateFile = options.CertificateFile ?? Etcdctl("CERT"),
             KeyFile = options.KeyFile ?? Etcdctl("KEY"),

@@ -30,8 +30,10 @@ internal static class TopCommand
     public static Command Create()
     {
         var prefix = new Argument<string>("PREFIX") { Description = @"Count only the keys with this prefix. \xNN stands for any byte.", Arity = ArgumentArity.ZeroOrOne };
-        var depth = new Option<int>("--depth") { Description = "Number of '/'-separated segments after the prefix to group by. [default: 1]", HelpName = "N" };
-        var limit = new Option<int>("--limit") { Description = "Maximum number of rows, up to 1000. [default: 20, or 10 in a terminal]", HelpName = "N" };
+        var depth = NumberOptions.Count(
+            "--depth", "Number of '/'-separated segments after the prefix to group by. [default: 1]", maximum: int.MaxValue);
+        var limit = NumberOptions.Count(
+            "--limit", "Maximum number of rows, up to 1000. [default: 20, or 10 in a terminal]", maximum: int.MaxValue);
         var sort = new Option<string>("--sort") { Description = "The figure to sort by. [default: bytes, which is live plus history]" }.AcceptOnlyFromAmong([.. Orders.Keys]);
         var json = Reports.JsonOption();
         var command = new Command("top", "Show size and load by prefix, the hottest keys and the busiest clients. In a terminal it refreshes until Ctrl+C.")
@@ -44,8 +46,8 @@ internal static class TopCommand
             var request = new UsageRequest
             {
                 Prefix = KeyText.Unescape(parsed.GetValue(prefix) ?? ""),
-                Depth = parsed.GetValue(depth),
-                Limit = parsed.GetValue(limit) is not 0 and var rows ? rows : isLive ? LiveRows : 0,
+                Depth = (int)(parsed.GetValue(depth) ?? 0),
+                Limit = parsed.GetValue(limit) is > 0 and var rows ? (int)rows : isLive ? LiveRows : 0,
                 Order = Orders[parsed.GetValue(sort) ?? "bytes"],
             };
             var usage = await admin.GetUsageAsync(request, cancellationToken);

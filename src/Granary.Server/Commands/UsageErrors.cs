@@ -7,6 +7,8 @@ namespace Granary.Server.Commands;
 /// <summary>Explains a command line that cannot be run, and suggests the command that the user probably meant.</summary>
 internal static class UsageErrors
 {
+    public const int ExitCode = 2;
+
     private static readonly string[] EtcdctlCommands =
     [
         "get", "put", "del", "txn", "watch", "lease", "lock", "elect", "compaction", "defrag", "alarm", "endpoint", "member", "move-leader", "make-mirror",
@@ -15,6 +17,9 @@ internal static class UsageErrors
 
     // Flags with a value that may precede a command of etcdctl.
     private static readonly string[] EtcdctlFlags = ["endpoints", "user", "password", "cacert", "cert", "key", "write-out", "w", "dial-timeout", "command-timeout"];
+
+    /// <summary>A usage error that a command detects after parsing.</summary>
+    public static SettingsException Exception(string message) => new(message, ExitCode);
 
     /// <summary>Returns the error message, or null if the command line can be run.</summary>
     public static string? Of(ParseResult parsed, string[] args)
@@ -31,7 +36,9 @@ internal static class UsageErrors
 
         // If the shell has split an unquoted connection string, the rejected argument may be any part of a password.
         var postgres = Array.FindIndex(args, static arg => (arg.StartsWith('-') && FlagName(arg) == "postgres") || PostgresConnectionString.MayContainPassword(arg));
-        var rejected = unmatched is [var first, ..] ? Array.FindLastIndex(args, arg => CommandLine.DoubleDash(arg).Contains(first, StringComparison.Ordinal)) : -1;
+        var rejected = unmatched is [var first, ..]
+            ? Array.FindLastIndex(args, arg => Arguments.DoubleDash(arg).Contains(first, StringComparison.Ordinal))
+            : -1;
         var message = unmatched is [var token, ..] ? Unknown(command, token) : parsed.Errors[0].Message;
         if (postgres >= 0 && (rejected >= postgres || PostgresConnectionString.MayContainPassword(message)))
         {
