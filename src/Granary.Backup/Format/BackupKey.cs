@@ -7,6 +7,9 @@ namespace Granary.Backup.Format;
 /// <summary>The secret from which the key of each encrypted object is derived.</summary>
 public sealed class BackupKey
 {
+    /// <summary>The key ID of an object that is not encrypted.</summary>
+    public const ulong NoKeyId = 0;
+
     private const int MinBytes = 32;
     private const int MaxFileBytes = 4096;
     private const int KeyBytes = 32;

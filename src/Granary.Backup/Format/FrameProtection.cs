@@ -54,15 +54,16 @@ internal sealed class FrameProtection : IDisposable
         var header = new byte[HeaderBytes];
         Magic.CopyTo(header);
         header[VersionOffset] = Version;
-        BinaryPrimitives.WriteUInt64BigEndian(header.AsSpan(KeyIdOffset), key?.Id ?? 0);
+        BinaryPrimitives.WriteUInt64BigEndian(header.AsSpan(KeyIdOffset), key?.Id ?? BackupKey.NoKeyId);
         RandomNumberGenerator.Fill(header.AsSpan(SaltOffset..CheckOffset));
         BinaryPrimitives.WriteUInt32BigEndian(header.AsSpan(CheckOffset), Crc32C.Compute(header.AsSpan(0, CheckOffset)));
         return new FrameProtection(header, name, key);
     }
 
+    /// <summary>Returns the ID of the key that a header names; <see cref="BackupKey.NoKeyId"/> if the object is not encrypted.</summary>
     /// <exception cref="InvalidDataException">The header is damaged.</exception>
-    /// <exception cref="BackupException">The object needs a newer release, or another key.</exception>
-    public static FrameProtection Parse(byte[] header, string name, IReadOnlyList<BackupKey> keys)
+    /// <exception cref="BackupException">The object needs a newer release.</exception>
+    public static ulong KeyIdOf(byte[] header, string name)
     {
         if (!header.AsSpan().StartsWith(Magic) || BinaryPrimitives.ReadUInt32BigEndian(header.AsSpan(CheckOffset)) != Crc32C.Compute(header.AsSpan(0, CheckOffset)))
         {
@@ -74,9 +75,16 @@ internal sealed class FrameProtection : IDisposable
             throw new BackupException($"{name} has backup format {header[VersionOffset]}, but this release reads format {Version}: use the release that wrote it");
         }
 
-        var keyId = BinaryPrimitives.ReadUInt64BigEndian(header.AsSpan(KeyIdOffset));
+        return BinaryPrimitives.ReadUInt64BigEndian(header.AsSpan(KeyIdOffset));
+    }
+
+    /// <exception cref="InvalidDataException">The header is damaged.</exception>
+    /// <exception cref="BackupException">The object needs a newer release, or another key.</exception>
+    public static FrameProtection Parse(byte[] header, string name, IReadOnlyList<BackupKey> keys)
+    {
+        var keyId = KeyIdOf(header, name);
         var key = keys.FirstOrDefault(key => key.Id == keyId);
-        return keyId == 0 || key is not null ? new FrameProtection(header, name, key)
+        return keyId == BackupKey.NoKeyId || key is not null ? new FrameProtection(header, name, key)
             : keys.Count == 0 ? throw new BackupException($"{name} is encrypted: pass the server's --backup-key-file as --key-file")
             : throw new BackupException($"{name} is encrypted with another key ({keyId:x16}): add the key file that the server had at that time with another --key-file");
     }

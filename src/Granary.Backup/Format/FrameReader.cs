@@ -9,13 +9,21 @@ internal static class FrameReader
 {
     private static readonly int MaxPayloadBytes = Compressor.GetCompressBound(FrameProtection.ContentBytes);
 
-    /// <summary>Passes the content of each frame to <paramref name="take"/>, after it has been checked, with the frame's stored size.</summary>
-    /// <exception cref="InvalidDataException">The object is damaged.</exception>
-    /// <exception cref="BackupException">The object needs a newer release, or another key.</exception>
-    public static void Read(Stream source, string name, IReadOnlyList<BackupKey> keys, Action<ReadOnlyMemory<byte>, int> take)
+    /// <summary>Reads the header, which precedes the frames.</summary>
+    /// <exception cref="InvalidDataException">The object is truncated.</exception>
+    public static byte[] ReadHeader(Stream source)
     {
         var header = new byte[FrameProtection.HeaderBytes];
         Fill(source, header, header.Length);
+        return header;
+    }
+
+    /// <summary>Passes the content of each frame to <paramref name="take"/>, after it has been checked, with the frame's stored size.</summary>
+    /// <exception cref="InvalidDataException">The object is damaged.</exception>
+    /// <exception cref="BackupException">The object needs a newer release, or another key.</exception>
+    public static void Read(
+        Stream source, byte[] header, string name, IReadOnlyList<BackupKey> keys, Action<ReadOnlyMemory<byte>, int> take)
+    {
         using var protection = FrameProtection.Parse(header, name, keys);
         using var decompressor = new Decompressor();
         var frame = ArrayPool<byte>.Shared.Rent(MaxPayloadBytes + protection.TagBytes);

@@ -1,3 +1,4 @@
+using System.Collections.Concurrent;
 using System.Security.Cryptography;
 using Google.Protobuf;
 using Granary.Backup.Format;
@@ -15,8 +16,43 @@ public sealed class BackupReader(BackupUrl url, IReadOnlyList<BackupKey> keys) :
     // Most change files are tiny, so reading them one by one would be bound by the latency of requests.
     private const int ReadAhead = 8;
     private const int CopyBytes = 1 << 20;
+    private const int NamedObjects = 10;
 
     private readonly IBackupTarget _target = url.Open();
+
+    // The key of each object that has been read.
+    private readonly ConcurrentDictionary<BackupObject, ulong?> _keyIds = new();
+
+    /// <summary>Whether an unencrypted object counts as damaged. Only encryption proves that a holder of the key wrote it.</summary>
+    public bool RequiresEncryption { get; init; }
+
+    public IReadOnlyList<BackupKey> Keys => keys;
+
+    /// <summary>The unencrypted objects that have been accepted although there is a key, newest first.</summary>
+    public IReadOnlyList<BackupObject> AcceptedUnencrypted() => keys.Count == 0 || RequiresEncryption ? [] :
+    [
+        .. _keyIds.Where(static read => read.Value == BackupKey.NoKeyId).Select(static read => read.Key)
+            .OrderByDescending(static one => one.Index),
+    ];
+
+    /// <summary>The warning about <see cref="AcceptedUnencrypted"/>, if there are any.</summary>
+    public IEnumerable<string> Warnings()
+    {
+        if (AcceptedUnencrypted() is { Count: > 0 } objects)
+        {
+            yield return "these objects are NOT ENCRYPTED, so anyone with write access to the location could have written them, "
+                + "including their users and roles. --require-encryption refuses them:"
+                + string.Concat(objects.Take(NamedObjects).Select(static one => $"\n  {one.Name}"))
+                + (objects.Count > NamedObjects ? $"\n  ... {objects.Count} in all; `granary backup verify --json` names them" : "");
+        }
+    }
+
+    /// <summary>Which key protects which objects of a history, from a sample of their headers.</summary>
+    public IReadOnlyList<KeySpan> SampleKeys(History history, CancellationToken cancellationToken) =>
+        KeySpan.Sample(_target, history.Objects, cancellationToken);
+
+    /// <summary>Which key protects which objects of a history that has been read completely.</summary>
+    public IReadOnlyList<KeySpan> KeysRead(History history) => KeySpan.Of(history.Objects, _keyIds);
 
     /// <summary>Lists the histories of all clusters, and the manifests that are damaged.</summary>
     /// <exception cref="BackupException">The location holds no backup.</exception>
@@ -46,10 +82,11 @@ public sealed class BackupReader(BackupUrl url, IReadOnlyList<BackupKey> keys) :
     {
         if (snapshot.IsEncryptedBase)
         {
-            FrameReader.Read(source, snapshot.Name, keys, (content, stored) => Take(content.Span, stored));
+            ReadFrames(source, snapshot, (content, stored) => Take(content.Span, stored));
             return;
         }
 
+        Admit(snapshot, BackupKey.NoKeyId);
         using var hash = IncrementalHash.CreateHash(HashAlgorithmName.SHA256);
         var buffer = new byte[CopyBytes];
         for (var left = snapshot.Bytes - SHA256.HashSizeInBytes; left > 0 && source.Read(buffer, 0, (int)Math.Min(left, buffer.Length)) is > 0 and var read; left -= read)
@@ -164,8 +201,25 @@ public sealed class BackupReader(BackupUrl url, IReadOnlyList<BackupKey> keys) :
     private ByteWriter ReadContent(BackupObject file, ByteWriter content, CancellationToken cancellationToken)
     {
         content.Clear();
-        Read(file, source => FrameReader.Read(source, file.Name, keys, (frame, _) => content.Bytes(frame.Span)), cancellationToken);
+        Read(file, source => ReadFrames(source, file, (frame, _) => content.Bytes(frame.Span)), cancellationToken);
         return content;
+    }
+
+    // The header decides, because an object whose name says that it is encrypted may have no key.
+    private void ReadFrames(Stream source, BackupObject one, Action<ReadOnlyMemory<byte>, int> take)
+    {
+        var header = FrameReader.ReadHeader(source);
+        Admit(one, FrameProtection.KeyIdOf(header, one.Name));
+        FrameReader.Read(source, header, one.Name, keys, take);
+    }
+
+    private void Admit(BackupObject one, ulong keyId)
+    {
+        _keyIds[one] = keyId;
+        if (RequiresEncryption && keyId == BackupKey.NoKeyId)
+        {
+            throw new BackupDamagedException(one, "is not encrypted, so --require-encryption refuses it");
+        }
     }
 
     private void Read(BackupObject one, Action<Stream> read, CancellationToken cancellationToken)

@@ -17,6 +17,9 @@ public sealed class BackupRestore(BackupReader reader, History history, RestoreT
 
     public bool AuthDisabled { get; init; }
 
+    /// <summary>A sentence to add to an error that names other points.</summary>
+    public string? OtherPointCaveat { get; init; }
+
     /// <summary>Restores the point. If an object is damaged, it starts again without that object, which may succeed from an older base.</summary>
     /// <param name="store">The options of the new store.</param>
     /// <param name="download">The file that holds the base until it is loaded.</param>
@@ -27,11 +30,11 @@ public sealed class BackupRestore(BackupReader reader, History history, RestoreT
     {
         for (var damaged = new List<BackupDamagedException>(); ; DeleteStore())
         {
-            var plan = RestorePlan.For(history, target, damaged);
+            var plan = RestorePlan.For(history, target, damaged, OtherPointCaveat);
             try
             {
                 var (counts, point) = Run(plan, store, download, startPhase, cancellationToken);
-                return new RestoreResult(counts, point, [.. Warnings(damaged)]);
+                return new RestoreResult(counts, point, [.. Warnings(damaged), .. reader.Warnings()]);
             }
             catch (BackupDamagedException damage)
             {

@@ -9,8 +9,9 @@ internal sealed record RestorePlan(BackupObject Base, IReadOnlyList<BackupObject
     /// <param name="history">The history.</param>
     /// <param name="target">The point.</param>
     /// <param name="damaged">The objects that have turned out to be damaged.</param>
+    /// <param name="caveat">A sentence to add to the error, or null.</param>
     /// <exception cref="BackupException">The point cannot be restored. The message names the nearest points that can.</exception>
-    public static RestorePlan For(History history, RestoreTarget target, IReadOnlyList<BackupDamagedException> damaged)
+    public static RestorePlan For(History history, RestoreTarget target, IReadOnlyList<BackupDamagedException> damaged, string? caveat)
     {
         var windows = history.WindowsWithout([.. damaged.Select(static damage => damage.Damaged)]);
         var before = windows.LastOrDefault(window => target.Includes(window.First.Revision, window.First.Time));
@@ -18,7 +19,14 @@ internal sealed record RestorePlan(BackupObject Base, IReadOnlyList<BackupObject
         {
             var after = windows.FirstOrDefault(window => !target.Includes(window.First.Revision, window.First.Time));
             var problems = damaged.Select(static damage => damage.Problem).Concat(MissingObjects.Of(history));
-            throw new BackupException($"{target} cannot be restored. {string.Concat(problems.Select(static problem => $"{problem}. "))}{Alternatives(before, after)}");
+            var mayBePending = before is not null && history.Objects.All(one => history.EndOf(one) <= before.Last.Index)
+                && before.Last.Index >= history.ExpectedIndex;
+            var advice = mayBePending
+                ? $"The newest restorable point is {before!.Last}. If the server is running, the upload of later revisions may be pending: "
+                    + "wait for its --backup-interval, and run the command again"
+                : Alternatives(before, after);
+            string?[] sentences = [$"{target} cannot be restored", .. problems.Select(static problem => $"{problem}"), advice, caveat];
+            throw new BackupException(string.Join(". ", sentences.OfType<string>()));
         }
 
         var snapshot = before.Bases.Last(one => target.Includes(one.Revision, one.Time));

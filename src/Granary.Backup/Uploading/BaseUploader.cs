@@ -26,6 +26,9 @@ internal sealed partial class BaseUploader(
     private readonly BackupOptions _options = monitor.Options;
     private readonly RecordBuffer _records = replica.RecentRecords!;
 
+    // Whether this leader's key alone is known to restore the newest point.
+    private bool _isKeyCurrent;
+
     /// <summary>Lists the backup, and reports to the progress whether its chain is reachable from a base.</summary>
     public Listing Check(CancellationToken cancellationToken)
     {
@@ -45,15 +48,18 @@ internal sealed partial class BaseUploader(
         return new Listing(catalog, own, bases, manifests, cutoff);
     }
 
-    /// <summary>Uploads a base if the chain needs one, or one is due. Returns the time until the next check.</summary>
+    /// <summary>Uploads a base if one is due, or the chain or a new key needs one. Returns the time until the next check.</summary>
     public TimeSpan UploadIfDue(Listing listing, CancellationToken cancellationToken)
     {
         var newest = listing.Bases.LastOrDefault();
-        if (newest is null || !progress.IsAnchored || progress.HasOutgrownBase || (UntilDue(newest) <= TimeSpan.Zero && replica.State.AppliedIndex > newest.Index))
+        _isKeyCurrent = _isKeyCurrent || (newest is not null && HasOnlyCurrentKey(listing.Own, newest, cancellationToken));
+        if (newest is null || !progress.IsAnchored || progress.HasOutgrownBase || !_isKeyCurrent
+            || (UntilDue(newest) <= TimeSpan.Zero && replica.State.AppliedIndex > newest.Index))
         {
             var reach = listing.Own.Windows is [.., var window] ? window.Last : null;
             var hasLoss = listing.Own.ExpectedIndex > (reach?.Index ?? 0);
             newest = Upload(hasLoss, out var closesGap, cancellationToken);
+            _isKeyCurrent = true;
             progress.AddTerm(newest);
             progress.SetBases([.. listing.Bases, newest], new RestorePoint(newest.Index, newest.Revision, newest.Time), reachesChain: true, bytesSinceBase: 0);
             progress.ChangesDue.Set();
@@ -114,6 +120,11 @@ internal sealed partial class BaseUploader(
             return null;
         }
     }
+
+    // The change files count too: a leader with another key may have stopped before it uploaded its base.
+    private bool HasOnlyCurrentKey(History history, BackupObject newest, CancellationToken cancellationToken) =>
+        KeySpan.Sample(target, [newest, .. history.Objects.Where(one => history.EndOf(one) > newest.Index)], cancellationToken)
+            .TrueForAll(span => span.KeyId == (_options.Key?.Id ?? BackupKey.NoKeyId));
 
     private TimeSpan UntilDue(BackupObject newest) => newest.Time + _options.BaseInterval - time.GetUtcNow();
 

@@ -4,18 +4,27 @@ using Granary.Backup.Histories;
 using Granary.Backup.Restoring;
 using Granary.Backup.Targets;
 using Granary.Hosting.Configuration;
+using Granary.Server.Commands;
 
 namespace Granary.Server.Backups;
 
 /// <summary>The arguments that select a backup and one of its histories.</summary>
 internal sealed class BackupArguments
 {
-    private readonly Argument<string> _url = new("URL") { Description = "The backup: file:///DIR or s3://BUCKET/PREFIX, as in the server's --backup-url." };
+    private readonly Argument<string> _url = new("URL")
+    {
+        Description = "The backup: a directory, file:///DIR or s3://BUCKET/PREFIX, as in the server's --backup-url.",
+    };
 
     private readonly Option<string[]> _keyFiles = new("--key-file")
     {
         Description = "The server's --backup-key-file. Repeat it if the key has changed.",
         HelpName = "FILE",
+    };
+
+    private readonly Option<bool> _requireEncryption = new("--require-encryption")
+    {
+        Description = "Refuse objects that are not encrypted, instead of warning about them. Requires --key-file.",
     };
 
     private readonly Option<string> _history = new("--history")
@@ -28,18 +37,30 @@ internal sealed class BackupArguments
     {
         command.Arguments.Add(_url);
         command.Options.Add(_history);
+        command.Options.Add(_keyFiles);
         if (readsContent)
         {
-            command.Options.Add(_keyFiles);
+            command.Options.Add(_requireEncryption);
         }
     }
+
+    /// <summary>The key files, in the order of the reader's keys.</summary>
+    public string[] KeyFiles(ParseResult parsed) => parsed.GetValue(_keyFiles) ?? [];
 
     /// <exception cref="SettingsException">The URL or a key file cannot be used.</exception>
     public BackupReader Open(ParseResult parsed)
     {
+        if (parsed.GetValue(_requireEncryption) && KeyFiles(parsed).Length == 0)
+        {
+            throw UsageErrors.Exception("--require-encryption needs --key-file");
+        }
+
         try
         {
-            return new BackupReader(BackupUrl.Parse(parsed.GetValue(_url)!), [.. (parsed.GetValue(_keyFiles) ?? []).Select(BackupSettings.ReadKey)]);
+            return new BackupReader(BackupUrl.Parse(parsed.GetValue(_url)!), [.. KeyFiles(parsed).Select(BackupSettings.ReadKey)])
+            {
+                RequiresEncryption = parsed.GetValue(_requireEncryption),
+            };
         }
         catch (FormatException exception)
         {

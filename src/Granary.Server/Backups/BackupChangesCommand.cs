@@ -30,6 +30,13 @@ internal static class BackupChangesCommand
                 Console.WriteLine(line);
             }
 
+            Reports.Warn(reader.Warnings());
+            if (history.Objects.MaxBy(one => (history.EndOf(one), one.Time)) is { } newest)
+            {
+                var end = new RestorePoint(newest.Index, newest.Revision, newest.Time);
+                Console.Error.WriteLine($"granary: the backup ends with {end}; any later writes are not uploaded yet");
+            }
+
             return Task.FromResult(0);
         }, cancellationToken));
         return command;

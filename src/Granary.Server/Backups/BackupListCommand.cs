@@ -10,7 +10,8 @@ namespace Granary.Server.Backups;
 /// <summary><c>granary backup list</c> and <c>verify</c>: what can be restored, from the listing alone or after reading everything.</summary>
 internal static class BackupListCommand
 {
-    public static Command List() => Create(new Command("list", "Show the revisions and times that can be restored."), verifies: false);
+    public static Command List() =>
+        Create(new Command("list", "Show the revisions and times that can be restored, and their encryption keys."), verifies: false);
 
     public static Command Verify() => Create(
         new Command("verify", "Read every object and check it. The exit code is 1 if one is missing or damaged, or if nothing can be restored."), verifies: true);
@@ -35,15 +36,25 @@ internal static class BackupListCommand
                 cancellationToken));
             List<BackupProblem> problems = [.. checks.SelectMany(static check => check.Problems).Concat(manifestProblems).Distinct()];
             var isIntact = problems.Count == 0 && checks.Exists(static check => check.Windows.Count > 0);
+            var encryption = new EncryptionReport(
+                verifies ? reader.KeysRead : history => reader.SampleKeys(history, cancellationToken),
+                reader.Keys.Zip(backup.KeyFiles(parsed)));
             if (parsed.GetValue(json))
             {
-                Console.WriteLine(ToJson(checks, problems, isIntact));
+                var result = ToJson(checks, problems, encryption, isIntact);
+                if (verifies)
+                {
+                    result["unencrypted"] = ArrayOf(reader.AcceptedUnencrypted(), static one => one.Name);
+                }
+
+                Console.WriteLine(result.ToJsonString());
             }
             else
             {
-                Print(checks, problems, verifies);
+                Print(checks, problems, encryption, verifies);
             }
 
+            Reports.Warn(reader.Warnings());
             return isIntact || !verifies ? 0 : 1;
         }, cancellationToken));
         return command;
@@ -51,7 +62,7 @@ internal static class BackupListCommand
 
     private static long BytesOf(History history) => history.Objects.Sum(static one => one.Bytes);
 
-    private static void Print(List<HistoryCheck> checks, List<BackupProblem> problems, bool hasVerified)
+    private static void Print(List<HistoryCheck> checks, List<BackupProblem> problems, EncryptionReport encryption, bool hasVerified)
     {
         Reports.Print(Reports.Table(3, ["history", "from", "to", "first revision", "last revision"], checks.SelectMany(static check => check.Windows.Select(window => (string[])
         [
@@ -62,6 +73,11 @@ internal static class BackupListCommand
         {
             var bases = history.Objects.Count(static one => one.IsBase);
             Console.WriteLine($"History {history.Id}: base snapshots: {bases}, change files: {history.Objects.Count - bases}, size: {ByteSize.Text(BytesOf(history))}.");
+            foreach (var line in encryption.Lines(history))
+            {
+                Console.WriteLine($"  {line}");
+            }
+
             foreach (var (before, after) in windows.Zip(windows.Skip(1)))
             {
                 Console.WriteLine($"  Gap: nothing between {before.Last} and {after.First} can be restored.");
@@ -77,20 +93,21 @@ internal static class BackupListCommand
         }
     }
 
-    private static string ToJson(List<HistoryCheck> checks, List<BackupProblem> problems, bool isIntact) => new JsonObject
+    private static JsonObject ToJson(List<HistoryCheck> checks, List<BackupProblem> problems, EncryptionReport keys, bool isIntact) => new()
     {
         ["ok"] = isIntact,
-        ["histories"] = ArrayOf(checks, static check => new JsonObject
+        ["histories"] = ArrayOf(checks, check => new JsonObject
         {
             ["id"] = check.History.Id,
             ["bases"] = check.History.Objects.Count(static one => one.IsBase),
             ["changeFiles"] = check.History.Objects.Count(static one => !one.IsBase),
             ["bytes"] = BytesOf(check.History),
             ["windows"] = ArrayOf(check.Windows, static window => new JsonObject { ["from"] = ToJson(window.First), ["to"] = ToJson(window.Last) }),
+            ["encryption"] = keys.ToJson(check.History),
             ["newest"] = check.Windows is [.., var newest] ? ToJson(newest.Last) : null,
         }),
         ["problems"] = ArrayOf(problems, static problem => new JsonObject { ["object"] = problem.Name, ["problem"] = problem.Problem }),
-    }.ToJsonString();
+    };
 
     private static JsonObject ToJson(RestorePoint point) => new() { ["revision"] = point.Revision, ["time"] = RestorePoint.Format(point.Time) };
 

@@ -1,6 +1,5 @@
 using System.CommandLine;
 using Granary.Backup.Restoring;
-using Granary.Hosting.Configuration;
 using Granary.Mvcc.Keys;
 using Granary.Server.Commands;
 
@@ -10,6 +9,7 @@ namespace Granary.Server.Backups;
 internal static class BackupRecoverCommand
 {
     private const int ShownChanges = 20;
+    private const string Caveat = "Recovering an earlier point also undoes every good write after it, unless you add --missing-only";
 
     public static Command Create()
     {
@@ -28,7 +28,7 @@ internal static class BackupRecoverCommand
             var target = point.Read(parsed);
             if (target is { Revision: null, Time: null })
             {
-                throw new SettingsException("pass --to-revision or --to-time; `granary backup changes` finds the revision of a write");
+                throw UsageErrors.Exception("pass --to-revision or --to-time; `granary backup changes` finds the revision of a write");
             }
 
             var keys = KeyRange.OfPrefix(KeyText.Unescape(parsed.GetValue(prefix)!));
@@ -39,15 +39,11 @@ internal static class BackupRecoverCommand
             {
                 // A wrong endpoint or password is reported before the long restore.
                 var start = await PrefixRecovery.HeaderOf(server, keys, cancellationToken);
-                var status = await StatusReport.BackupOf(server, cancellationToken);
-                if (status is { LagSeconds: > 0 } && target.Time > TimeProvider.System.GetUtcNow().AddSeconds(-status.LagSeconds))
-                {
-                    throw new SettingsException($"the backup lacks the writes of the last {Math.Ceiling(status.LagSeconds)} s, so it does not have {target} yet: wait, or choose an earlier time");
-                }
-
                 if (!isFilled)
                 {
-                    await copy.Fill(new BackupRestore(reader, backup.Select(parsed, reader, (start.ClusterId, status?.TermId ?? 0), cancellationToken), target), cancellationToken);
+                    var history = await new PendingUpload(server, start.Revision, target).Wait(
+                        termId => backup.Select(parsed, reader, (start.ClusterId, termId), cancellationToken), cancellationToken);
+                    await copy.Fill(new BackupRestore(reader, history, target) { OtherPointCaveat = Caveat }, cancellationToken);
                     isFilled = true;
                 }
 

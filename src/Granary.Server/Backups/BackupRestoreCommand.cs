@@ -35,7 +35,7 @@ internal static class BackupRestoreCommand
             {
                 ({ Length: > 0 } path, null) => ToDirectory(Prepare, path, serving, founder, cancellationToken),
                 (null, { Length: > 0 } file) => ToFile(Prepare, Path.GetFullPath(file), cancellationToken),
-                _ => throw new SettingsException("pass either --data-dir DIR or --output FILE"),
+                _ => throw UsageErrors.Exception("pass either --data-dir DIR or --output FILE"),
             });
             return 0;
 

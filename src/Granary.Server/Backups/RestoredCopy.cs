@@ -28,11 +28,7 @@ internal sealed class RestoredCopy : IDisposable
     public static async Task<RestoreResult> Run(BackupRestore restore, RocksStoreOptions store, string download, CancellationToken cancellationToken)
     {
         var result = await ConsoleProgress.Run(progress => Task.Run(() => restore.Into(store, download, progress.Begin, cancellationToken), cancellationToken));
-        foreach (var warning in result.Warnings)
-        {
-            await Console.Error.WriteLineAsync($"granary: warning: {warning}");
-        }
-
+        Reports.Warn(result.Warnings);
         await Console.Error.WriteLineAsync($"granary: the point in the backup is {result.Point}");
         return result;
     }

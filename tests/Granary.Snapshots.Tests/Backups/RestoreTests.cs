@@ -26,7 +26,8 @@ public sealed class RestoreTests : BackupTest
             var run = words[0] == "etcdctl" ? await Tool.Etcdctl(server, Stop, words[1..])
                 : await Tool.End(Tool.StartGranary([("ETCDCTL_ENDPOINTS", server.Endpoint)], words[1..]), Stop);
             MustSucceed(run);
-            Assert.Equal(WithoutTimes(string.Join('\n', lines[1..])), WithoutTimes((run.Error + run.Output).TrimEnd()));
+            var printed = words.Contains("changes") ? run.All : run.Error + run.Output;
+            Assert.Equal(WithoutTimes(string.Join('\n', lines[1..])), WithoutTimes(printed.TrimEnd()));
         }
 
         static string WithoutTimes(string text) => Regex.Replace(text, "[0-9-]{10}T[0-9:.]{12}Z", "TIME");
@@ -51,7 +52,7 @@ public sealed class RestoreTests : BackupTest
         Assert.Equal(1003, (await All(now)).Header.Revision);
 
         MustFail(await Backup("restore", "--data-dir", PathOf("new"), "--to-time", "15h"), "The oldest restorable point is revision 1");
-        MustFail(await Backup("restore", "--data-dir", PathOf("new"), "--to-time", "2020-01-01T10:00:00"), "with a time zone");
+        Assert.Equal(2, (await Backup("restore", "--data-dir", PathOf("new"), "--to-time", "2020-01-01T10:00:00")).ExitCode);
         MustFail(await Backup("restore", "--data-dir", PathOf("new"), "--to-time", RestorePoint.Format(between.AddDays(1))), "in the future");
         MustFail(await Backup("restore", "--data-dir", PathOf("new"), "--to-revision", "4"), "The newest restorable point is revision 3");
         Assert.Empty(Directory.GetFileSystemEntries(PathOf(""), "new*"));
@@ -132,7 +133,7 @@ public sealed class RestoreTests : BackupTest
 
     [Fact]
     [Trait(Tier.Name, Tier.Full)]
-    public async Task With_a_key_no_object_reveals_data_and_a_restore_needs_every_key_that_was_used()
+    public async Task With_a_key_no_object_reveals_data_and_a_point_needs_the_key_of_its_time()
     {
         var (first, second) = (PathOf("first.key"), PathOf("second.key"));
         await File.WriteAllTextAsync(first, new string('a', 64), Stop);
@@ -149,7 +150,7 @@ public sealed class RestoreTests : BackupTest
 
         Assert.All(Directory.GetFiles(Folder, "*", SearchOption.AllDirectories), static file => Assert.Equal(-1, File.ReadAllBytes(file).AsSpan().IndexOf("confidential"u8)));
         MustFail(await Backup("verify"), "is encrypted: pass");
-        MustFail(await Backup("restore", "--data-dir", PathOf("new"), "--key-file", second), "another key");
+        MustFail(await Backup("restore", "--data-dir", PathOf("new"), "--key-file", first), "another key");
         await using var restored = await Restored(["--key-file", first, "--key-file", second]);
         MustEqual(["confidential=still confidential"], await Contents(restored), "key-values");
     }
@@ -181,11 +182,33 @@ public sealed class RestoreTests : BackupTest
         Assert.Equal(revision + 1, (await Put(first, "next", "")).Header.Revision);
     }
 
+    [Fact]
+    [Trait(Tier.Name, Tier.Full)]
+    public async Task A_recovery_right_after_the_accident_waits_for_the_upload()
+    {
+        await using var server = await StartServer("--backup-interval=1h", "--backup-buffer-bytes=1MiB");
+        await BackedUp(server);
+        await Put(server, "app/a", "good");
+        await Put(server, "app/a", "bad");
+        var early = await Backup("restore", "--data-dir", PathOf("new"), "--to-revision", "2");
+        MustFail(early, "may be pending");
+        Assert.DoesNotContain("--to-revision", early.All, StringComparison.Ordinal);
+
+        var recovery = Tool.StartGranary(
+            "backup", "recover", Url, "--prefix=app/", "--to-revision=2", "--yes", "--endpoints", server.Endpoint);
+        Assert.Contains("not in the backup yet; waiting", await recovery.StandardError.ReadLineAsync(Stop), StringComparison.Ordinal);
+
+        // A quarter of the buffer starts an upload.
+        await Put(server, "filler", new string('v', 400_000));
+        MustSucceed(await Tool.End(recovery, Stop));
+        Assert.Equal("app/a=good", (await Contents(server))[0]);
+    }
+
     // The fixture must never be regenerated: every later release has to restore it. It has an encrypted base, and encrypted and plain change files.
     [Fact]
     public async Task A_backup_of_format_1_is_restored()
     {
-        var fixture = Path.Combine(Repository.Root, "tests/Granary.Snapshots.Tests/Backups/Format1");
+        var fixture = Path.GetRelativePath(".", Path.Combine(Repository.Root, "tests/Granary.Snapshots.Tests/Backups/Format1"));
         var run = await Tool.Granary(Stop, "backup", "restore", fixture, "--key-file", Path.Combine(fixture, "test-key.txt"), "--data-dir", PathOf("data"));
         MustSucceed(run);
         using var replica = new Replica(new RocksStore(new RocksStoreOptions { Directory = PathOf("data/store") }));
@@ -220,6 +243,9 @@ public sealed class RestoreTests : BackupTest
     [InlineData("s3://bucket?secret=hunter2", "the parameters of an S3 URL are")]
     [InlineData("s3://bucket?endpoint=https://me:hunter2@127.0.0.1", "credentials do not belong in the URL")]
     [InlineData("file://relative/hunter2", "with an absolute path")]
+    [InlineData("s3:/hunter2", "s3://BUCKET/PREFIX")]
+    [InlineData("me@host:hunter2", "s3://BUCKET/PREFIX")]
+    [InlineData("~/hunter2", "~ is not expanded")]
     [InlineData("https://hunter2", "s3://BUCKET/PREFIX")]
     public void An_invalid_url_is_explained_without_repeating_it(string url, string explanation)
     {
