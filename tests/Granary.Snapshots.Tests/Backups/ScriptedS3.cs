@@ -82,7 +82,11 @@ internal sealed class ScriptedS3 : IAsyncDisposable
         var headers = new WebHeaderCollection();
         while (await reader.ReadLineAsync(_stopping.Token) is { Length: > 0 } header)
         {
-            headers.Add(header);
+            // The SDK sends a newline in a credential as it is, which breaks the header.
+            if (header.Split(": ", 2) is [var name, var value])
+            {
+                headers.Add(name, value);
+            }
         }
 
         if (headers["Expect"] is not null)
