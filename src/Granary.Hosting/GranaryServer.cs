@@ -13,6 +13,7 @@ using Granary.Hosting.Listening;
 using Granary.Hosting.Logging;
 using Granary.Hosting.Membership;
 using Granary.Hosting.OrleansClients;
+using Granary.Hosting.Tls;
 using Granary.Replication.Engines;
 using Granary.Replication.Raft;
 using Granary.Replication.Roles;
