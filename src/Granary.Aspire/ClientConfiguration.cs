@@ -14,7 +14,7 @@ internal sealed class ClientConfiguration(IConfiguration configuration, string n
     /// <exception cref="InvalidOperationException">A switch is neither true nor false.</exception>
     public GranaryClientSettings ReadSettings() => new()
     {
-        ConnectionString = configuration.GetConnectionString(name) ?? Find(nameof(GranaryClientSettings.ConnectionString))?.Value,
+        ConnectionString = ConnectionStrings.Of(configuration, name) ?? Find(nameof(GranaryClientSettings.ConnectionString))?.Value,
         DisableHealthChecks = IsOn(nameof(GranaryClientSettings.DisableHealthChecks)),
         DisableTracing = IsOn(nameof(GranaryClientSettings.DisableTracing)),
         DisableMetrics = IsOn(nameof(GranaryClientSettings.DisableMetrics)),

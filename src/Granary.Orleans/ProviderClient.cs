@@ -1,3 +1,4 @@
+using Granary.Aspire;
 using Granary.Client;
 using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.DependencyInjection;
@@ -58,7 +59,7 @@ internal sealed class ProviderClient
     private void Complete(GranaryClientOptions options, IConfiguration configuration, IServiceProviderIsKeyedService services)
     {
         var name = _serviceKey?.Value ?? DefaultConnectionName;
-        var connectionString = configuration.GetConnectionString(name);
+        var connectionString = ConnectionStrings.Of(configuration, name);
         if (options.Endpoints.Count > 0)
         {
             // Otherwise the silo would keep its data in another store than the one that it was given, without any sign.

@@ -47,6 +47,18 @@ public sealed class ClientTests(ClientTests.Store store) : IClassFixture<ClientT
     }
 
     [Theory]
+    [InlineData("my-store", "my_store")]
+    [InlineData("1st.-store", "_1st_store")]
+    [InlineData("my-store", "my-store", "my_store")]
+    public void The_deployed_name_of_a_connection_string_is_the_fallback(string name, params string[] keys)
+    {
+        var builder = Builder([.. keys.Select(static (key, index) => ($"ConnectionStrings:{key}", $"http://127.0.0.1:{index + 1}"))]);
+        builder.AddGranaryClient(name);
+
+        Assert.Equal(["http://127.0.0.1:1"], OptionsOf(builder).Endpoints);
+    }
+
+    [Theory]
     [InlineData(1)]
     [InlineData(2)]
     [InlineData(3)]

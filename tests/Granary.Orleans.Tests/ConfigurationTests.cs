@@ -42,6 +42,16 @@ public sealed class ConfigurationTests
     }
 
     [Fact]
+    public void A_service_key_falls_back_to_the_deployed_name_of_its_connection_string()
+    {
+        var builder = WithServiceKeys("my-store", "my-store");
+        builder.Configuration["ConnectionStrings:my_store"] = "http://127.0.0.1:2";
+        using var silo = builder.UseOrleans(static _ => { }).Build();
+
+        Assert.Equal(["http://127.0.0.1:2"], silo.Services.GetRequiredService<IOptions<GranaryClientOptions>>().Value.Endpoints);
+    }
+
+    [Fact]
     public void A_service_key_prefers_the_keyed_client()
     {
         var builder = WithServiceKeys("", "keyed").UseOrleans(static _ => { });
