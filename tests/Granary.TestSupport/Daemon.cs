@@ -26,6 +26,11 @@ public sealed class Daemon : IAsyncDisposable
 
     public bool HasExited => _process.HasExited;
 
+    /// <summary>Whether <see cref="Kill"/> also kills the process's descendants.</summary>
+    public bool KillsProcessTree { get; init; }
+
+    public Task WaitForExit(CancellationToken cancellationToken) => _process.WaitForExitAsync(cancellationToken);
+
     /// <summary>Sends SIGTERM, waits for the process to exit, and returns its exit code.</summary>
     public async Task<int> Stop(CancellationToken cancellationToken)
     {
@@ -39,7 +44,7 @@ public sealed class Daemon : IAsyncDisposable
     {
         if (!HasExited)
         {
-            _process.Kill();
+            _process.Kill(KillsProcessTree);
         }
 
         await _process.WaitForExitAsync(cancellationToken);

@@ -14,8 +14,8 @@ internal sealed class BoundUrls : IBoundPorts
     /// <summary>The console's URL for a browser on this machine, or null if no TCP listener serves HTTP.</summary>
     public string? Console => All
         .Where(static entry => entry.Purpose.HasFlag(ListenerPurpose.Http) && entry.Url.EndPoint is not null)
-        .Select(static entry => new UriBuilder(entry.Url.Text) { Path = "/console/" })
-        .Select(static url => (url.Host is "0.0.0.0" or "[::]" ? new UriBuilder(url.Scheme, "localhost", url.Port, url.Path) : url).Uri.AbsoluteUri)
+        .Select(static entry => entry.Url.IsWildcard ? new UriBuilder(entry.Url.Text) { Host = "localhost" }.Uri : new Uri(entry.Url.Text))
+        .Select(static url => new Uri(url, "/console/").AbsoluteUri)
         .FirstOrDefault();
 
     public void Add(ListenUrl url, ListenerPurpose purpose, ListenOptions listener) => _listeners.Add((url, purpose, listener));

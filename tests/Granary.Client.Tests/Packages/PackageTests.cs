@@ -75,7 +75,7 @@ public sealed class PackageTests(PackageFeed feed) : IClassFixture<PackageFeed>
         using var orleansClient = new ExampleProject(feed, "net10.0", "Granary.Orleans.Client", "Microsoft.Orleans.Client");
         var (program, clientProgram) = (await project.Build(), await orleansClient.Build());
         var (address, gateway) = ($"http://127.0.0.1:{LoopbackPorts.Take()}", $"127.0.0.1:{LoopbackPorts.Take()}");
-        using var example = new RunningExample(
+        await using var example = new RunningExample(
             program, [$"--data-dir={project.Folder}/data", $"--listen-client-urls={address}", $"--advertise-client-urls={address}", $"--listen-orleans-url=http://{gateway}"]);
         await using var client = new GranaryClient(new GranaryClientOptions { Endpoints = { address }, CallTimeout = RunningExample.StartTimeout });
         await example.RunUntil(client.PutAsync("names/ann", "", cancellationToken: Stop));
@@ -153,7 +153,7 @@ public sealed class PackageTests(PackageFeed feed) : IClassFixture<PackageFeed>
                 public Task ReceiveReminder(string reminderName, TickStatus status) => Task.CompletedTask;
             }
             """);
-        using var silo = new RunningExample(
+        await using var silo = new RunningExample(
             await project.Build(),
             [$"--contentRoot={project.Folder}", "--Orleans:Endpoints:AdvertisedIPAddress=127.0.0.1", $"--Orleans:Endpoints:SiloPort={LoopbackPorts.Take()}", "--Orleans:Endpoints:GatewayPort=0"]);
         await using var client = new GranaryClient(server.Address);
@@ -177,8 +177,8 @@ public sealed class PackageTests(PackageFeed feed) : IClassFixture<PackageFeed>
         var (store, url) = ($"http://127.0.0.1:{port}", $"http://127.0.0.1:{LoopbackPorts.Take()}");
 
         var path = $"{Path.GetDirectoryName(GranaryProgram.UnderTest)}{Path.PathSeparator}{Environment.GetEnvironmentVariable("PATH")}";
-        using var appHost = new RunningExample(appHostProgram, AppHostSettings.Isolated(), ("PATH", path));
-        using var service = new RunningExample(serviceProgram, [$"--urls={url}", $"--ConnectionStrings:store={store}"]);
+        await using var appHost = new RunningExample(appHostProgram, AppHostSettings.Isolated(), ("PATH", path));
+        await using var service = new RunningExample(serviceProgram, [$"--urls={url}", $"--ConnectionStrings:store={store}"]);
         using var http = new HttpClient { BaseAddress = new Uri(url) };
         await appHost.RunUntil(service.RunUntil(Eventually.Holds(
             "the service is healthy", async () => await Record.ExceptionAsync(() => http.GetStringAsync("/health", Stop)) is null, RunningExample.StartTimeout, Stop)));
