@@ -36,7 +36,8 @@ public sealed class FuzzedServer : IAsyncLifetime
     }
 
     /// <summary>Checks that the server is running, serves puts and gets normally, and has logged no internal error.</summary>
-    public async Task MustBeWell()
+    /// <param name="removesQuotas">Whether the fuzzer makes calls that can set a quota.</param>
+    public async Task MustBeWell(bool removesQuotas = false)
     {
         Assert.True(Server.IsRunning, $"the server has ended. Its log:\n{Server.Log}");
         var maintenance = new Maintenance.MaintenanceClient(Channel);
@@ -45,7 +46,11 @@ public sealed class FuzzedServer : IAsyncLifetime
             await Disarm(maintenance, alarm);
         }
 
-        await RemoveQuotas();
+        if (removesQuotas)
+        {
+            await RemoveQuotas();
+        }
+
         var kv = new KV.KVClient(Channel);
         var value = ByteString.CopyFromUtf8($"{++_asked}");
         var put = await kv.PutAsync(new PutRequest { Key = Key, Value = value }, Options());

@@ -53,7 +53,7 @@ public sealed class GatewayTests(FuzzedServer server) : IClassFixture<FuzzedServ
                 await Post(client, input);
                 await LookNowAndThen();
             });
-        await server.MustBeWell();
+        await server.MustBeWell(removesQuotas: true);
     }
 
     [Fact]
@@ -72,7 +72,7 @@ public sealed class GatewayTests(FuzzedServer server) : IClassFixture<FuzzedServ
                 await MustBeAnswered(input.To, input.Bytes);
                 await LookNowAndThen();
             });
-        await server.MustBeWell();
+        await server.MustBeWell(removesQuotas: true);
     }
 
     private static bool Lasts(MethodDescriptor method) => method.IsServerStreaming || CallOracle.Waits(method);
@@ -81,7 +81,7 @@ public sealed class GatewayTests(FuzzedServer server) : IClassFixture<FuzzedServ
     {
         if (++_calls % BetweenLooks == 1)
         {
-            await server.MustBeWell();
+            await server.MustBeWell(removesQuotas: true);
         }
     }
 

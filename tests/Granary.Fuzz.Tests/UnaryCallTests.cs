@@ -47,9 +47,9 @@ public sealed class UnaryCallTests(FuzzedServer server) : IClassFixture<FuzzedSe
 
                 if (++_calls % BetweenLooks == 1)
                 {
-                    await server.MustBeWell();
+                    await server.MustBeWell(removesQuotas: true);
                 }
             });
-        await server.MustBeWell();
+        await server.MustBeWell(removesQuotas: true);
     }
 }
