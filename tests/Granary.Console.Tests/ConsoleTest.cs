@@ -18,6 +18,8 @@ public abstract class ConsoleTest(Browser browser) : IAsyncLifetime
     /// <summary>The timeout for conditions that eventually hold.</summary>
     private protected static TimeSpan Generous { get; } = TimeSpan.FromSeconds(60);
 
+    private protected static BrowserNewContextOptions Laptop => new() { ViewportSize = new ViewportSize { Width = 1366, Height = 768 } };
+
     private protected Server Server => _server!;
 
     private protected GranaryClient Client => _client!;

@@ -21,6 +21,8 @@ export interface WatchFollower {
   /** What was up to here is not known any more: changes have been missed. */
   onCompacted: (revision: Int64) => void;
   onError: (error: Error) => void;
+  /** All changes up to this revision have been delivered. */
+  onProgress?: (revision: Int64) => void;
 }
 
 /**
@@ -40,6 +42,7 @@ export class Watch {
     private readonly of: Range,
     from: Int64 | null,
     private readonly follower: WatchFollower,
+    private readonly filters: readonly ('NOPUT' | 'NODELETE')[] = [],
   ) {
     this.next = from === null ? 0n : BigInt(from);
     this.unfollow = epoch.follow(() => this.connect());
@@ -52,10 +55,22 @@ export class Watch {
     this.drop();
   }
 
+  /** The server ignores this while the watch is catching up. */
+  requestProgress(): void {
+    if (this.socket?.readyState === WebSocket.OPEN) {
+      this.socket.send(JSON.stringify({ progress_request: {} }));
+    }
+  }
+
   private drop(): void {
     const socket = this.socket;
     this.socket = null;
-    socket?.close();
+    if (socket?.readyState === WebSocket.CONNECTING) {
+      // The browser reports closing it earlier as a failure.
+      socket.onopen = () => socket.close();
+    } else {
+      socket?.close();
+    }
   }
 
   private connect(): void {
@@ -85,6 +100,7 @@ export class Watch {
       key: toBase64(this.of.start),
       ...(this.of.end === '' ? {} : { range_end: toBase64(this.of.end) }),
       ...(this.next > 0n ? { start_revision: String(this.next) } : {}),
+      filters: this.filters,
       prev_kv: true,
       progress_notify: true,
     };
@@ -125,6 +141,9 @@ export class Watch {
       } else if (!result.created && BigInt(result.header.revision) + 1n > this.next) {
         // A sign of progress: everything up to here has come.
         this.next = BigInt(result.header.revision) + 1n;
+      }
+      if (!result.created) {
+        this.follower.onProgress?.(String(this.next - 1n));
       }
     }
   }

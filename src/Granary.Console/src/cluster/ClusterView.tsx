@@ -1,4 +1,4 @@
-import { useState } from 'preact/hooks';
+import { useEffect, useState } from 'preact/hooks';
 import { ApiError, call, settings } from '../api/client';
 import { openDashboard } from '../api/dashboard';
 import type { Alarm, Member, Status } from '../api/types';
@@ -10,6 +10,8 @@ import { perform } from '../ui/perform';
 import { link } from '../ui/route';
 import { useStore } from '../ui/store';
 import { Backup } from './Backup';
+import { HealthLine } from './HealthLine';
+import { isWitness, responds, type Lags } from './members';
 import { Upkeep } from './Upkeep';
 
 interface Cluster {
@@ -32,7 +34,7 @@ async function alarmsIfPermitted(signal: AbortSignal): Promise<{ alarms?: Alarm[
 
 /** The members of the cluster, and how the one is that the page came from: the gateway answers for that one alone. */
 export function ClusterView() {
-  const { value, error, reload } = useLoad(async (signal): Promise<Cluster> => {
+  const { value, error, isLoading, reload } = useLoad(async (signal): Promise<Cluster> => {
     const [{ members }, status, { alarms }] = await Promise.all([
       call<{ members?: Member[] }>('/v3/cluster/member/list', {}, signal),
       call<Status>('/v3/maintenance/status', {}, signal),
@@ -40,6 +42,14 @@ export function ClusterView() {
     ]);
     return { members: members ?? [], status, alarms: alarms ?? [] };
   }, []);
+  // Only root may ask for it.
+  const lags = usePolled<Lags>((_, signal) => call<Lags>('lag?witnesses', null, signal), lagInterval);
+  // The leader and the members change together with the lags.
+  useEffect(() => {
+    if (!isLoading && value && value.members.length > 1) {
+      reload();
+    }
+  }, [lags.value]);
   return (
     <div class="page">
       <PageHead title="Cluster" onRefresh={reload}>
@@ -49,9 +59,9 @@ export function ClusterView() {
       <Failure error={error} />
       {value && (
         <>
-          <HealthLine status={value.status} members={value.members} />
+          <HealthLine status={value.status} members={value.members} lags={lags} />
           <Alarms alarms={value.alarms} onDisarmed={reload} />
-          <Members members={value.members} status={value.status} onMoved={reload} />
+          <Members members={value.members} status={value.status} lags={lags.value} onMoved={reload} />
           <ThisServer status={value.status} />
           <Backup />
           <Upkeep revision={value.status.header.revision} onDone={reload} />
@@ -70,17 +80,6 @@ function GrainDashboard() {
       Orleans dashboard (new tab)
     </a>
   ) : null;
-}
-
-function HealthLine({ status, members }: { status: Status; members: Member[] }) {
-  const leader = members.find((member) => member.ID === status.leader);
-  return status.errors?.length ? (
-    <p class="failure">This server is unhealthy: {status.errors.map((text) => text.trim()).join('; ')}.</p>
-  ) : (
-    <p class="good">
-      This server is healthy. The leader is <bdi>{leader?.name ?? memberName(status.leader)}</bdi>, and there are no alarms.
-    </p>
-  );
 }
 
 function Alarms({ alarms, onDisarmed }: { alarms: Alarm[]; onDisarmed: () => void }) {
@@ -117,12 +116,6 @@ function Alarms({ alarms, onDisarmed }: { alarms: Alarm[]; onDisarmed: () => voi
 
 const lagInterval = 5000;
 
-/** The log records that each responding member lacks, by its ID. */
-type Lags = Record<string, number | undefined>;
-
-// A member gets its name when it starts, and only a witness has no client URLs then.
-const isWitness = (member: Member): boolean => Boolean(member.name) && !member.clientURLs?.length;
-
 function roleOf(member: Member, status: Status): string {
   return isWitness(member) ? 'witness' : member.isLearner ? 'learner' : member.ID === status.leader ? 'leader' : 'follower';
 }
@@ -130,7 +123,10 @@ function roleOf(member: Member, status: Status): string {
 function lagOf(member: Member, lags: Lags): string {
   const lag = lags[member.ID];
   if (lag === undefined) {
-    return member.clientURLs?.length ? 'does not respond' : '';
+    return member.name ? 'does not respond' : '';
+  }
+  if (lag === null) {
+    return '';
   }
   return lag === 0 ? 'none' : `${number(lag)} ${lag === 1 ? 'record' : 'records'}`;
 }
@@ -138,14 +134,13 @@ function lagOf(member: Member, lags: Lags): string {
 interface MembersProps {
   members: Member[];
   status: Status;
+  lags: Lags | null;
   onMoved: () => void;
 }
 
-function Members({ members, status, onMoved }: MembersProps) {
+function Members({ members, status, lags, onMoved }: MembersProps) {
   const [next, setNext] = useState<Member | null>(null);
   const { readOnly } = useStore(settings);
-  // Only root may ask for it.
-  const { value: lags } = usePolled<Lags>((_, signal) => call<Lags>('lag', null, signal), lagInterval);
   const here = status.header.member_id;
   const canMove = !readOnly && status.leader === here && members.length > 1;
   return (
@@ -183,7 +178,7 @@ function Members({ members, status, onMoved }: MembersProps) {
                 <td>{member.peerURLs?.join(', ')}</td>
                 {canMove && (
                   <td>
-                    {member.ID !== here && !member.isLearner && !isWitness(member) && (
+                    {member.ID !== here && !member.isLearner && !isWitness(member) && responds(member, lags) && (
                       <button type="button" class="small" onClick={() => setNext(member)}>
                         Make leader
                       </button>

@@ -79,6 +79,13 @@ export function HistoryPane({ newest, onRevision }: { newest: KeyValue; onRevisi
             </button>
           )}
         </li>
+        {versions.at(-1)!.version === '1' && (
+          <li>
+            <button type="button" class="small" onClick={() => onRevision(String(BigInt(newest.createRevision) - 1n))}>
+              Before its creation…
+            </button>
+          </li>
+        )}
       </ol>
       <div class="changes">
         <Failure error={error} />

@@ -10,6 +10,7 @@ import { useLoad, useSeconds } from '../ui/load';
 import { link } from '../ui/route';
 import { useStore } from '../ui/store';
 import { commandsOf } from './commands';
+import { DeletedKey } from './DeletedKey';
 import { EditDialog } from './EditDialog';
 import { HistoryPane } from './HistoryPane';
 import { ValueView } from './ValueView';
@@ -55,7 +56,8 @@ export function KeyPane({ name, revision, onRevision, onClose, onWritten }: KeyP
         </p>
       )}
       {error && <Failure error={error instanceof ApiError && error.isCompacted ? new Error(`Revision ${revision} has been compacted and is no longer available.`) : error} />}
-      {value && !pair && <p class="empty">The key does not exist {revision === null ? 'at the latest revision' : 'at this revision'}.</p>}
+      {value && !pair && <p>The key does not exist {revision === null ? 'at the latest revision' : 'at this revision'}.</p>}
+      {value && !pair && <DeletedKey name={name} revision={revision ?? value.revision} onRevision={onRevision} />}
       {pair && (
         <>
           <Facts pair={pair} onRevision={onRevision} />

@@ -8,6 +8,7 @@ import { number } from '../ui/format';
 import { go, link } from '../ui/route';
 import { useRedraw } from '../ui/store';
 import { placeOf, Rows, useSeen } from '../ui/VirtualList';
+import { LongKey } from './LongKey';
 import { Ring } from './ring';
 
 const kept = 2000;
@@ -119,8 +120,8 @@ export function LiveView({ params }: { params: URLSearchParams }) {
                   {kindOf(change)}
                 </span>
                 <span role="gridcell" class="label">
-                  <button type="button" class="linklike" onClick={() => setSelected(change)}>
-                    <bdi>{show(change.key)}</bdi>
+                  <button type="button" class="linklike" aria-label={show(change.key)} onClick={() => setSelected(change)}>
+                    <LongKey text={show(change.key)} />
                   </button>
                 </span>
                 <span role="gridcell" class="quiet glimpse">

@@ -9,19 +9,21 @@ export interface FormField {
   /** Choose one of these. */
   options?: readonly string[];
   isOptional?: boolean;
+  initial?: string;
 }
 
 interface FormDialogProps {
   title: ComponentChildren;
   action: string;
   fields: readonly FormField[];
-  onSubmit: (values: Record<string, string>) => Promise<void>;
+  /** Returns false to keep the dialog open. */
+  onSubmit: (values: Record<string, string>) => Promise<boolean | void>;
   onClose: () => void;
 }
 
 /** Asks for a few words, and does something with them. */
 export function FormDialog({ title, action, fields, onSubmit, onClose }: FormDialogProps) {
-  const [values, setValues] = useState<Record<string, string>>(() => Object.fromEntries(fields.map(({ name, options }) => [name, options?.[0] ?? ''])));
+  const [values, setValues] = useState<Record<string, string>>(() => Object.fromEntries(fields.map(({ name, options, initial }) => [name, initial ?? options?.[0] ?? ''])));
   const { run, isBusy, error } = useAction(() => onSubmit(values), onClose);
   const set = (name: string, value: string): void => setValues((before) => ({ ...before, [name]: value }));
   return (

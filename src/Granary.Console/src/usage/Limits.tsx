@@ -1,19 +1,19 @@
 import { useState } from 'preact/hooks';
-import { fromBase64, parse, show, toBase64 } from '../api/bytes';
+import { fromBase64, show } from '../api/bytes';
 import { settings } from '../api/client';
 import { Confirm, Failure } from '../ui/Dialog';
 import { bytes, number } from '../ui/format';
-import { FormDialog } from '../ui/FormDialog';
 import { perform } from '../ui/perform';
 import { useStore } from '../ui/store';
 import { useReport, type Limit, type LimitStatus } from './api';
 import { Figure, Figures } from './Figures';
+import { QuotaDialog, RateDialog } from './LimitDialogs';
 
 /** The quotas of prefixes and the request rates of users. */
 export function Limits({ refreshes }: { refreshes: number }) {
   const { value, error, reload } = useReport<{ limits?: LimitStatus[] }>('limit/list', {}, refreshes);
   const { readOnly } = useStore(settings);
-  const [adding, setAdding] = useState<'quota' | 'rate' | null>(null);
+  const [dialog, setDialog] = useState<{ kind: 'quota' | 'rate'; edited: Limit | null } | null>(null);
   const [removed, setRemoved] = useState<Limit | null>(null);
   const set = (limit: Limit): Promise<void> => perform('/v3/granary/limit/set', { limit }, 'Limit set', reload);
   return (
@@ -22,10 +22,10 @@ export function Limits({ refreshes }: { refreshes: number }) {
         <h3 id="limits">Limits</h3>
         {!readOnly && (
           <>
-            <button type="button" class="small" onClick={() => setAdding('quota')}>
+            <button type="button" class="small" onClick={() => setDialog({ kind: 'quota', edited: null })}>
               Set a quota
             </button>
-            <button type="button" class="small" onClick={() => setAdding('rate')}>
+            <button type="button" class="small" onClick={() => setDialog({ kind: 'rate', edited: null })}>
               Set a request rate
             </button>
           </>
@@ -45,6 +45,9 @@ export function Limits({ refreshes }: { refreshes: number }) {
               <Figure text={limit.max_requests_per_second ? number(limit.max_requests_per_second) : ''} />
               {!readOnly && (
                 <td>
+                  <button type="button" class="small" onClick={() => setDialog({ kind: limit.user ? 'rate' : 'quota', edited: limit })}>
+                    Edit
+                  </button>{' '}
                   <button type="button" class="small" onClick={() => setRemoved(limit)}>
                     Remove
                   </button>
@@ -54,31 +57,8 @@ export function Limits({ refreshes }: { refreshes: number }) {
           ))}
         </Figures>
       )}
-      {adding === 'quota' && (
-        <FormDialog
-          title="Set a quota"
-          action="Set"
-          fields={[
-            { name: 'prefix', label: 'Prefix (empty for all keys)', isOptional: true },
-            { name: 'keys', label: 'Maximum number of keys', isOptional: true },
-            { name: 'size', label: 'Maximum bytes of keys and values', isOptional: true },
-          ]}
-          onClose={() => setAdding(null)}
-          onSubmit={async ({ prefix = '', keys = '', size = '' }) => set({ prefix: toBase64(parse(prefix)), max_keys: whole(keys), max_bytes: whole(size) })}
-        />
-      )}
-      {adding === 'rate' && (
-        <FormDialog
-          title="Set a request rate"
-          action="Set"
-          fields={[
-            { name: 'user', label: 'User' },
-            { name: 'rate', label: 'Requests per second on each member' },
-          ]}
-          onClose={() => setAdding(null)}
-          onSubmit={async ({ user = '', rate = '' }) => set({ user, max_requests_per_second: whole(rate) })}
-        />
-      )}
+      {dialog?.kind === 'quota' && <QuotaDialog edited={dialog.edited} onSet={set} onClose={() => setDialog(null)} />}
+      {dialog?.kind === 'rate' && <RateDialog edited={dialog.edited} onSet={set} onClose={() => setDialog(null)} />}
       {removed && (
         <Confirm
           title="Remove this limit?"
@@ -105,12 +85,4 @@ const Subject = ({ limit: { prefix, user } }: { limit: Limit }) =>
 function used(isCounting: boolean | undefined, amount: string | undefined, maximum: string | undefined, format: (value: string | number) => string): string {
   const current = isCounting ? 'counting' : format(amount ?? 0);
   return maximum ? `${current} of ${format(maximum)}` : current;
-}
-
-/** Parses a maximum. An empty field is no maximum. */
-function whole(text: string): string {
-  if (!/^\d{0,18}$/.test(text.trim())) {
-    throw new Error(`"${text}" is not a whole number. Write digits only.`);
-  }
-  return BigInt(text.trim() || '0').toString();
 }

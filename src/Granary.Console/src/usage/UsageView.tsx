@@ -101,7 +101,7 @@ function Hottest({ usage: { hot_keys: keys, users, addresses, coverage } }: { us
     <section aria-labelledby="load">
       <h3 id="load">Hottest keys and busiest clients</h3>
       {!keys && !addresses && <p class="quiet">There were no recent requests.</p>}
-      <div class="cards">
+      <div class="hottest">
         {keys && (
           <Figures label="Hottest keys" texts={['Key']} figures={['Reads/s', 'Writes/s']}>
             {keys.slice(0, maxHottest).map((load) => (
