@@ -19,7 +19,7 @@ raft:
   # To scale, run `etcdctl member add` or `member remove`, and then set both this and replicas to the new number.
   confirmReplicas: 0
   # What a member with an empty volume does: new founds a cluster, and existing only joins one.
-  # auto is new until an upgrade finds a ready member. `helm template` cannot see the cluster, so there auto is always new.
+  # auto is new until a member has been ready. A Job with the image auth.image records that.
   initialClusterState: auto
 
 postgres:
@@ -37,7 +37,7 @@ tls:
     clientCertAuth: false
   peer:
     # A Secret with tls.crt, tls.key and ca.crt, valid for *.NAME-peers.NAMESPACE.svc as a server and as a client.
-    # Without it, members generate certificates, which on Raft encrypt but do not authenticate.
+    # Without it, `helm install` generates such a Secret for Raft. Under `helm template`, Raft members do not authenticate each other.
     existingSecret: ""
 
 auth:
@@ -48,7 +48,7 @@ auth:
   secretKey: password
   # With tls.client.clientCertAuth: a Secret with the Job's client certificate, as tls.crt and tls.key.
   clientCertSecret: ""
-  # Any image with a POSIX shell, od and curl. Granary's own has none of them.
+  # For both Jobs of the chart: any image with a POSIX shell, od and curl. Granary's own has none of them.
   image:
     repository: curlimages/curl
     tag: 8.11.1

@@ -43,7 +43,7 @@ public sealed class ChartInstallTests(SecuredStore store) : IntegrationTest, ICl
 
         await release.Apply(Values, "logFormat=text");
 
-        Assert.Equal(6, release.Kubelet.Pods.Count(static pod => !IsJob(pod)));
+        Assert.Equal(6, release.Kubelet.Pods.Count);
         Assert.Equal("blue", await release.Etcdctl([.. root, "get", "color", "--print-value-only"]));
         var backup = $"file://{release.Node.Volume("backup")}";
         await release.Etcdctl([.. root, "del", "color"]);
@@ -134,7 +134,7 @@ public sealed class ChartInstallTests(SecuredStore store) : IntegrationTest, ICl
 
         await release.CreateSecret("wrong", ("password", "wrong"));
         Assert.NotEqual(0, (await release.TryApply(Values, "replicas=3", "auth.existingSecret=wrong")).ExitCode);
-        Assert.Contains("root's password is not the one in the Secret", release.Kubelet.Pods.Last(IsJob).Log, StringComparison.Ordinal);
+        Assert.Contains("root's password is not the one in the Secret", release.Kubelet.Jobs[^1].Log, StringComparison.Ordinal);
     }
 
     [Fact]
@@ -183,7 +183,106 @@ public sealed class ChartInstallTests(SecuredStore store) : IntegrationTest, ICl
         await release.Kubectl("wait", "poddisruptionbudget/granary", "--for=jsonpath={.status.currentHealthy}=1", "--timeout=120s");
     }
 
-    private static bool IsJob(Kubelet.Pod pod) => pod.Name.StartsWith("granary-auth", StringComparison.Ordinal);
+    [Fact]
+    public async Task A_new_release_authenticates_peers_and_refuses_a_rollout_that_would_cost_the_quorum()
+    {
+        const string Values = "listenOnPodIP: true";
+        await using var release = await Release.Prepare(store.Kubernetes, "degraded");
+        await release.Apply(Values);
+        Assert.All(release.Kubelet.Pods, static pod => Assert.Contains("--peer-client-cert-auth", Arguments(pod)));
+
+        var lowest = release.Kubelet.Pods.Single(static pod => pod.Name == "granary-0");
+        await lowest.Daemon.Kill(Stop);
+        await release.Kubelet.RunUntil("the pod is not ready", () => Task.FromResult(!lowest.Status.IsReady), Stop);
+        Assert.Contains("not ready: granary-0.", (await release.TryApply(Values, "logFormat=text")).Error, StringComparison.Ordinal);
+
+        // Upgrades that replace no pod are still possible.
+        Assert.Equal("", (await release.TryApply(Values, "service.annotations.team=a")).Error);
+        await SetStrategy("""{"type":"OnDelete","rollingUpdate":null}""");
+        Assert.Equal("", (await release.TryApply(Values, "logFormat=text")).Error);
+        await release.Kubectl("wait", "statefulset/granary", "--for=jsonpath={.status.observedGeneration}=3", "--timeout=120s");
+        Assert.Equal(3, release.Kubelet.Pods.Count);
+
+        await release.Kubectl("delete", "pod", lowest.Name, "--wait=false");
+        await release.Kubelet.RunUntil(
+            "its new pod is ready", () => Task.FromResult(release.Kubelet.Pods is [_, _, _, { Status.IsReady: true }]), Stop);
+        await SetStrategy("null");
+        await release.Apply(Values, "logFormat=text");
+        Assert.Equal(["granary-0", "granary-2", "granary-1"], release.Kubelet.Pods.Skip(3).Select(static pod => pod.Name));
+
+        await release.Kubectl("delete", "secret", "granary-generated-peer-tls");
+        Assert.Contains("granary-generated-peer-tls is missing", (await release.TryApply(Values)).Error, StringComparison.Ordinal);
+
+        Task SetStrategy(string json) =>
+            release.Kubectl("patch", "statefulset", "granary", "--patch", $$$"""{"spec":{"updateStrategy":{{{json}}} }}""");
+    }
+
+    [Fact]
+    public async Task A_release_that_was_never_upgraded_founds_no_second_cluster_after_its_volumes_are_lost()
+    {
+        const string Values = "listenOnPodIP: true\nreplicas: 2";
+        await using var release = await Release.Prepare(store.Kubernetes, "lost");
+        var kubelet = release.Kubelet;
+        await release.Apply(Values);
+        await kubelet.RunUntil("the Jobs have finished", () => Task.FromResult(kubelet.Jobs.All(static job => job.ExitCode == 0)), Stop);
+
+        await LoseVolumes();
+        await kubelet.RunUntil(
+            "the new pods wait for their cluster, or found one",
+            () => Task.FromResult(kubelet.Pods.Skip(2).Count(static pod => pod.Status.IsReady || IsWaiting(pod)) == 2),
+            Stop);
+        Assert.DoesNotContain(kubelet.Pods.Skip(2), static pod => pod.Status.IsReady);
+
+        // An upgrade that finds no ready member keeps the record.
+        Assert.Equal("", (await release.TryApply(Values)).Error);
+        Assert.Equal("existing", await release.Kubectl("get", "configmap/granary-founded", "--output=jsonpath={.data.*}"));
+
+        // The manual's steps to start from scratch.
+        Assert.Equal("", (await release.TryApply(Values, "raft.initialClusterState=new")).Error);
+        await LoseVolumes();
+        await kubelet.RunUntil("a cluster forms", () => Task.FromResult(kubelet.Pods.Skip(4).Any(static pod => pod.Status.IsReady)), Stop);
+
+        static bool IsWaiting(Kubelet.Pod pod) => pod.Log.Contains("the members in --initial-cluster", StringComparison.Ordinal);
+
+        async Task LoseVolumes()
+        {
+            foreach (var pod in kubelet.Pods.TakeLast(2))
+            {
+                await pod.Daemon.Kill(Stop);
+                Directory.Delete(release.Node.Volume($"data-{pod.Name}"), recursive: true);
+            }
+
+            await release.Kubectl("delete", "pod", "granary-0", "granary-1", "--wait=false");
+        }
+    }
+
+    [Fact]
+    public async Task A_release_of_the_first_chart_upgrades_with_its_values_and_authenticates_peers_after_a_reinstall()
+    {
+        const string Values = "listenOnPodIP: true";
+        const string Endpoint = "--endpoints=granary.released.svc:2379";
+        await using var release = await Release.Prepare(store.Kubernetes, "released");
+        release.ChartDirectory = release.Node.Volume("chart");
+        await Chart.Export("f94ac1f", release.ChartDirectory, Stop);
+        await release.Apply(Values);
+        await release.Etcdctl(Endpoint, "put", "color", "blue");
+
+        release.ChartDirectory = null;
+        await release.Apply("", "--reuse-values");
+
+        Assert.Equal(["granary-2", "granary-1", "granary-0"], release.Kubelet.Pods.Skip(3).Select(static pod => pod.Name));
+        Assert.All(release.Kubelet.Pods, static pod => Assert.Contains("--peer-auto-tls", Arguments(pod)));
+        Assert.Empty(release.Kubelet.Jobs);
+
+        await release.Uninstall();
+        await release.Apply(Values);
+
+        Assert.Contains("--peer-client-cert-auth", Arguments(release.Kubelet.Pods[^1]));
+        Assert.Equal("blue", await release.Etcdctl(Endpoint, "get", "color", "--print-value-only"));
+    }
+
+    private static IEnumerable<string> Arguments(Kubelet.Pod pod) =>
+        pod.Manifest["spec"]!["containers"]![0]!["args"]!.AsArray().GetValues<string>();
 
     /// <summary>Returns the ID of each started member, by name.</summary>
     private static async Task<SortedDictionary<string, string>> StartedMembers(Release release, params string[] connection) => new(

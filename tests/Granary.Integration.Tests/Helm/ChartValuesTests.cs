@@ -56,6 +56,23 @@ public sealed class ChartValuesTests : IntegrationTest
         Assert.Contains(reason, await Refusal("store", Image + values), StringComparison.Ordinal);
 
     [Fact]
+    public async Task Every_released_value_is_accepted()
+    {
+        var released = Path.Combine(Repository.Root, "tests", "Granary.Server.Tests", "Releases", "chart-values.yaml");
+        var run = await Chart.Run(["template", "store", $"--values={released}"], Image, Stop);
+        Assert.True(run.ExitCode == 0, run.All);
+    }
+
+    // Argo CD applies each rendering, so a generated certificate would separate the members at every sync.
+    [Fact]
+    public async Task Rendering_without_a_cluster_is_repeatable_and_keeps_the_peer_settings()
+    {
+        var run = await Chart.Run(["template", "store"], Image, Stop);
+        Assert.Contains("--peer-auto-tls", run.Output, StringComparison.Ordinal);
+        Assert.Equal(run, await Chart.Run(["template", "store"], Image, Stop));
+    }
+
+    [Fact]
     public async Task The_image_repository_is_required() =>
         Assert.Contains("image.repository is required", await Refusal("store", ""), StringComparison.Ordinal);
 

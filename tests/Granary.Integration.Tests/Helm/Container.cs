@@ -13,6 +13,10 @@ namespace Granary.Integration.Tests.Helm;
 internal sealed partial record Container(string User, string Group, string[] Command, Dictionary<string, string> Variables, Dictionary<string, string> Mounts)
 {
     private const string ImageEntrypoint = "/granary/granary";
+    private const string ApiHost = "KUBERNETES_SERVICE_HOST";
+
+    /// <summary>Whether the container has a token for the Kubernetes API.</summary>
+    public bool CallsApi => Variables.ContainsKey(ApiHost);
 
     /// <summary>Resolves a pod's only container by the kubelet's rules, and creates its volumes on the node.</summary>
     public static async Task<Container> Resolve(JsonNode pod, string address, ControlPlane kubernetes, Node node, CancellationToken cancellationToken)
@@ -21,9 +25,20 @@ internal sealed partial record Container(string User, string Group, string[] Com
         var container = Items(spec["containers"]).Single();
 
         var variables = new Dictionary<string, string>();
+        foreach (var source in Items(container["envFrom"]))
+        {
+            foreach (var (name, value) in await Data("configmaps", source["configMapRef"]!["name"]))
+            {
+                variables[name] = $"{value}";
+            }
+        }
+
         foreach (var variable in Items(container["env"]))
         {
-            variables[$"{variable["name"]}"] = variable["valueFrom"] is { } source ? await ValueFrom(source) : Expand($"{variable["value"]}");
+            if ((variable["valueFrom"] is { } source ? await ValueFrom(source) : Expand($"{variable["value"]}")) is { } value)
+            {
+                variables[$"{variable["name"]}"] = value;
+            }
         }
 
         var mounts = new Dictionary<string, string>();
@@ -38,11 +53,12 @@ internal sealed partial record Container(string User, string Group, string[] Com
         string Expand(string text) =>
             Reference().Replace(text, match => match.Value == "$$" ? "$" : variables.GetValueOrDefault(match.Groups[1].Value, match.Value));
 
-        async Task<string> ValueFrom(JsonNode source) => source.AsObject().Single() switch
+        async Task<string?> ValueFrom(JsonNode source) => source.AsObject().Single() switch
         {
             ("fieldRef", { } field) when $"{field["fieldPath"]}" == "metadata.name" => $"{metadata["name"]}",
             ("fieldRef", { } field) when $"{field["fieldPath"]}" == "status.podIP" => address,
-            ("configMapKeyRef", { } key) => $"{(await Data("configmaps", key["name"]))[$"{key["key"]}"]}",
+            ("configMapKeyRef", { } key) => (string?)(await Data("configmaps", key["name"]))[$"{key["key"]}"]
+                ?? ((bool?)key["optional"] is true ? null : throw new InvalidOperationException($"{key.ToJsonString()} is missing.")),
             ("secretKeyRef", { } key) => Decode((await Data("secrets", key["name"]))[$"{key["key"]}"]),
             _ => throw new NotSupportedException($"Cannot resolve {source.ToJsonString()}."),
         };
@@ -62,11 +78,34 @@ internal sealed partial record Container(string User, string Group, string[] Com
                 }
             }
 
+            foreach (var source in Items(volume["projected"]?["sources"]))
+            {
+                await Project(source, directory);
+            }
+
             return directory;
         }
 
+        async Task Project(JsonNode source, string directory)
+        {
+            if (source["serviceAccountToken"] is { } file)
+            {
+                string[] create = ["create", "token", $"{spec["serviceAccountName"]}", $"--namespace={metadata["namespace"]}"];
+                var token = await kubernetes.Kubectl(cancellationToken, create);
+                await File.WriteAllTextAsync(Path.Combine(directory, $"{file["path"]}"), token, cancellationToken);
+                variables[ApiHost] = kubernetes.Http.BaseAddress!.Host;
+                variables["KUBERNETES_SERVICE_PORT"] = $"{kubernetes.Http.BaseAddress.Port}";
+                return;
+            }
+
+            foreach (var (name, content) in await Data("configmaps", source["configMap"]!["name"]))
+            {
+                await File.WriteAllTextAsync(Path.Combine(directory, name), $"{content}", cancellationToken);
+            }
+        }
+
         async Task<JsonObject> Data(string kind, JsonNode? name) =>
-            (await kubernetes.Get($"/api/v1/namespaces/{metadata["namespace"]}/{kind}/{name}", cancellationToken))["data"]!.AsObject();
+            (await kubernetes.Get($"/api/v1/namespaces/{metadata["namespace"]}/{kind}/{name}", cancellationToken))["data"]?.AsObject() ?? [];
     }
 
     private static IEnumerable<JsonNode> Items(JsonNode? array) => array?.AsArray().OfType<JsonNode>() ?? [];

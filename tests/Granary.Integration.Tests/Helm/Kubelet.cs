@@ -14,12 +14,16 @@ namespace Granary.Integration.Tests.Helm;
 internal sealed class Kubelet(ControlPlane kubernetes, Node node, string @namespace) : IAsyncDisposable
 {
     private const int RemovedFromCluster = 74;
+    private const int Killed = 137;
 
     // Every pod that was started, including the deleted ones, whose logs explain a failure.
     private readonly List<Pod> _pods = [];
 
-    /// <summary>The pods in the order of their start, including the deleted ones.</summary>
-    public IReadOnlyList<Pod> Pods => _pods;
+    /// <summary>The members' pods in the order of their start, including the deleted ones.</summary>
+    public IReadOnlyList<Pod> Pods => _pods.FindAll(static pod => !pod.IsJob);
+
+    /// <summary>The pods of Jobs, in the same order.</summary>
+    public IReadOnlyList<Pod> Jobs => _pods.FindAll(static pod => pod.IsJob);
 
     private string PodsPath => $"/api/v1/namespaces/{@namespace}/pods";
 
@@ -48,7 +52,7 @@ internal sealed class Kubelet(ControlPlane kubernetes, Node node, string @namesp
         var wanted = (await kubernetes.Get(PodsPath, cancellationToken))["items"]!.AsArray().ToDictionary(static pod => $"{pod!["metadata"]!["uid"]}");
         foreach (var pod in _pods.Where(pod => !wanted.ContainsKey(pod.Uid) && !pod.Daemon.HasExited))
         {
-            Assert.Equal(0, await pod.Daemon.Stop(cancellationToken));
+            Assert.True(await pod.Daemon.Stop(cancellationToken) == 0 || pod.IsJob, pod.Log);
         }
 
         foreach (var (uid, manifest) in wanted.Where(entry => _pods.All(pod => pod.Uid != entry.Key)))
@@ -69,10 +73,10 @@ internal sealed class Kubelet(ControlPlane kubernetes, Node node, string @namesp
 
     private async Task UpdateStatus(Pod pod, CancellationToken cancellationToken)
     {
-        var status = (IsJob: $"{pod.Manifest["spec"]!["restartPolicy"]}" == "Never", pod.ExitCode) switch
+        var status = (pod.IsJob, pod.ExitCode) switch
         {
             (true, { } code) => (code == 0 ? "Succeeded" : "Failed", false),
-            (true, null) or (false, RemovedFromCluster) => ("Running", false),
+            (true, null) or (false, RemovedFromCluster or Killed) => ("Running", false),
             (false, null) => ("Running", pod.Status.IsReady || await PassesProbes(pod, cancellationToken)),
             (false, { } code) => throw new InvalidOperationException($"{pod.Name} exited with code {code}:\n{pod.Log}"),
         };
@@ -134,6 +138,8 @@ internal sealed class Kubelet(ControlPlane kubernetes, Node node, string @namesp
         public JsonNode Manifest => manifest;
 
         public string Name => $"{manifest["metadata"]!["name"]}";
+
+        public bool IsJob => $"{manifest["spec"]!["restartPolicy"]}" == "Never";
 
         public string Address => address;
 

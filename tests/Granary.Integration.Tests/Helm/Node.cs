@@ -60,7 +60,10 @@ internal sealed class Node : IAsyncDisposable
     public Process StartContainer(Container container)
     {
         var runtime = Path.GetFullPath("../../..", RuntimeEnvironment.GetRuntimeDirectory());
-        return LastingThread.Run(() => Enter(
+
+        // The test's API server listens on the real machine's loopback interface.
+        Func<string[], Process> start = container.CallsApi ? static command => Tool.Start("unshare", ["--mount", .. command]) : Enter;
+        return LastingThread.Run(() => start(
         [
             Path.Combine(Repository.Root, "tests", "Granary.Integration.Tests", "Helm", "run-container"),
             Path.Combine(_home, Path.GetRandomFileName()), container.User, container.Group,

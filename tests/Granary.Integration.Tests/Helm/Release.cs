@@ -21,6 +21,9 @@ internal sealed class Release : IAsyncDisposable
 
     public Kubelet Kubelet { get; }
 
+    /// <summary>The chart to apply; null for the current one.</summary>
+    public string? ChartDirectory { get; set; }
+
     private static CancellationToken Stop => TestContext.Current.CancellationToken;
 
     /// <summary>Creates the namespace and its node. Nothing is installed yet.</summary>
@@ -48,17 +51,18 @@ internal sealed class Release : IAsyncDisposable
 
     /// <summary>Installs or upgrades the release, and runs its pods until Helm exits.</summary>
     /// <param name="values">The content of a values file.</param>
-    /// <param name="overrides">Values in the syntax of <c>--set</c>.</param>
+    /// <param name="overrides">Values in the syntax of <c>--set</c>, or flags of Helm.</param>
     public async Task<Tool> TryApply(string values, params string[] overrides)
     {
         using var stop = CancellationTokenSource.CreateLinkedTokenSource(Stop);
         var helm = Chart.Run(
             [
                 "upgrade", "--install", "granary", $"--kubeconfig={_kubernetes.ConfigurationFile}", $"--namespace={_namespace}",
-                "--set=image.repository=granary", .. overrides.Select(static value => $"--set={value}"),
+                "--set=image.repository=granary", .. overrides.Select(static value => value[0] == '-' ? value : $"--set={value}"),
             ],
             values,
-            stop.Token);
+            stop.Token,
+            ChartDirectory);
         try
         {
             await Kubelet.RunUntil("Helm exits", () => Task.FromResult(helm.IsCompleted), Stop);
@@ -86,6 +90,15 @@ internal sealed class Release : IAsyncDisposable
             },
             Stop);
         return helm.Output;
+    }
+
+    /// <summary>Uninstalls the release, and waits until its members have stopped.</summary>
+    public async Task Uninstall()
+    {
+        string[] command = ["uninstall", "granary", $"--kubeconfig={_kubernetes.ConfigurationFile}", $"--namespace={_namespace}"];
+        var helm = await Tool.End(Tool.Start(await Chart.Program.Value, command), Stop);
+        Assert.True(helm.ExitCode == 0, helm.All);
+        await Kubelet.RunUntil("the members exit", () => Task.FromResult(Kubelet.Pods.All(static pod => pod.ExitCode is not null)), Stop);
     }
 
     /// <summary>Runs etcdctl on the node.</summary>

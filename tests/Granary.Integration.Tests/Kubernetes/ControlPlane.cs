@@ -171,8 +171,9 @@ internal sealed class ControlPlane : IAsyncDisposable
             cancellationToken);
 
         // Each component has a single instance, and no kubelet sends node heartbeats.
-        Run("kube-controller-manager", [$"--kubeconfig={ConfigurationFile}", "--secure-port=0", "--leader-elect=false", "--node-monitor-grace-period=24h"]);
-        Run("kube-scheduler", [$"--kubeconfig={ConfigurationFile}", "--secure-port=0", "--leader-elect=false"]);
+        string[] common = [$"--kubeconfig={ConfigurationFile}", "--secure-port=0", "--leader-elect=false"];
+        Run("kube-controller-manager", [.. common, "--node-monitor-grace-period=24h", $"--root-ca-file={_authority.CertificateFile}"]);
+        Run("kube-scheduler", common);
     }
 
     private Daemon Run(string program, string[] arguments)

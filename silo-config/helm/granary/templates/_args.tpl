@@ -28,7 +28,7 @@
 - --trusted-ca-file=/etc/granary/client-tls/ca.crt
 - --client-cert-auth
 {{- end }}
-{{- if .Values.tls.peer.existingSecret }}
+{{- if include "granary.peerSecret" . }}
 - --peer-cert-file=/etc/granary/peer-tls/tls.crt
 - --peer-key-file=/etc/granary/peer-tls/tls.key
 - --peer-trusted-ca-file=/etc/granary/peer-tls/ca.crt

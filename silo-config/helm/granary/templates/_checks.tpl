@@ -16,7 +16,7 @@
     {{- if not .persistence.enabled -}}
       {{- fail "the Raft engine needs persistence.enabled: the volumes hold the only copies of the data" -}}
     {{- end -}}
-    {{- if not (or .tls.peer.existingSecret .networkPolicy.enabled) -}}
+    {{- if not (or (include "granary.peerSecret" $) .networkPolicy.enabled) -}}
       {{- fail "the Raft engine needs tls.peer.existingSecret or networkPolicy.enabled: otherwise every pod has full access through the peer port" -}}
     {{- end -}}
     {{- if and .podDisruptionBudget.enabled (gt (int .podDisruptionBudget.maxUnavailable) (max 1 (div (sub .replicas 1) 2))) -}}
@@ -53,15 +53,7 @@
 {{- range include "granary.args" . | fromYamlArray -}}
   {{- $own = append $own (splitList "=" . | first | trimPrefix "--") -}}
 {{- end -}}
-{{- $extra := list -}}
-{{- range .Values.extraArgs -}}
-  {{- $extra = append $extra (splitList "=" . | first | trimPrefix "--") -}}
-{{- end -}}
-{{- range .Values.extraEnv -}}
-  {{- if regexMatch "^(ETCD|GRANARY)_" .name -}}
-    {{- $extra = append $extra (splitList "_" .name | rest | join "-" | lower) -}}
-  {{- end -}}
-{{- end -}}
+{{- $extra := include "granary.extraFlags" . | fromJsonArray -}}
 {{- range $extra -}}
   {{- if has . $own -}}
     {{- fail (printf "extraArgs and extraEnv cannot set --%s, because it conflicts with the chart's own flags: see values.yaml" .) -}}
@@ -104,6 +96,36 @@ The data of the ConfigMap that the last install or upgrade wrote, as JSON. It is
     {{- end -}}
     {{- if eq .Values.raft.initialClusterState "new" -}}
       {{- fail "replicas cannot change with raft.initialClusterState=new: the new pods could found a second cluster" -}}
+    {{- end -}}
+  {{- end -}}
+{{- end -}}
+{{- end -}}
+
+{{/*
+Refuses to start a rolling update that would stop the cluster. With podManagementPolicy Parallel, the StatefulSet controller deletes a pod
+once all higher pods are updated and ready. It considers neither the lower pods nor the PodDisruptionBudget.
+*/}}
+{{- define "granary.checkRollout" -}}
+{{- $name := include "granary.name" . -}}
+{{- $set := lookup "apps/v1" "StatefulSet" .Release.Namespace $name -}}
+{{- $isChanged := ne (dig "metadata" "annotations" "checksum/pod" "" $set) (include "granary.podChecksum" .) -}}
+{{- if and $isChanged (eq (dig "spec" "updateStrategy" "type" "" $set) "RollingUpdate") -}}
+  {{- $partition := dig "spec" "updateStrategy" "rollingUpdate" "partition" 0 $set -}}
+  {{- $patch := `{"spec":{"updateStrategy":{"type":"OnDelete","rollingUpdate":null}}}` -}}
+  {{- $members := min $set.spec.replicas .Values.replicas | int -}}
+  {{- $needed := eq .Values.engine "raft" | ternary (add1 (div $members 2)) 1 -}}
+  {{- $down := list -}}
+  {{- range until $members -}}
+    {{- $podName := printf "%s-%d" $name . -}}
+    {{- $pod := lookup "v1" "Pod" $.Release.Namespace $podName -}}
+    {{- $isReady := false -}}
+    {{- range dig "status" "conditions" list $pod -}}
+      {{- $isReady = or $isReady (and (eq .type "Ready") (eq .status "True") (not $pod.metadata.deletionTimestamp)) -}}
+    {{- end -}}
+    {{- if not $isReady -}}
+      {{- $down = append $down $podName -}}
+    {{- else if and $down (ge . $partition) (lt (sub $members (add1 (len $down))) $needed) -}}
+      {{- fail (printf "the upgrade would stop the cluster, because Kubernetes would replace %s while these pods are not ready: %s. Repair them first. Or run `kubectl --namespace %s patch statefulset %s --patch '%s'`, upgrade, and delete the pods yourself, starting with those" $podName (join ", " $down) $.Release.Namespace $name $patch) -}}
     {{- end -}}
   {{- end -}}
 {{- end -}}

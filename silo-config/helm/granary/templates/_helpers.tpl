@@ -72,3 +72,57 @@ tolerations: {{ toJson . }}
 {{- end -}}
 {{- toJson $affinity -}}
 {{- end -}}
+
+{{/* new or existing, if the values or the installed objects determine it. Otherwise it is empty, and founded.yaml applies. */}}
+{{- define "granary.clusterState" -}}
+{{- if ne .Values.raft.initialClusterState "auto" -}}
+  {{- .Values.raft.initialClusterState -}}
+{{- else -}}
+  {{- /* An upgrade alone is no evidence of a cluster: it may be correcting an install whose pods never started. */ -}}
+  {{- $installed := include "granary.installed" . | fromJson -}}
+  {{- $ready := lookup "apps/v1" "StatefulSet" .Release.Namespace (include "granary.name" .) | dig "status" "readyReplicas" 0 -}}
+  {{- if and $installed (or $ready (eq $installed.initialClusterState "existing") (ne (int $installed.replicas) (int .Values.replicas))) -}}
+    existing
+  {{- end -}}
+{{- end -}}
+{{- end -}}
+
+{{/* The names of the flags that extraArgs and extraEnv set, as a JSON list. */}}
+{{- define "granary.extraFlags" -}}
+{{- $extra := list -}}
+{{- range .Values.extraArgs -}}
+  {{- $extra = append $extra (splitList "=" . | first | trimPrefix "--") -}}
+{{- end -}}
+{{- range .Values.extraEnv -}}
+  {{- if regexMatch "^(ETCD|GRANARY)_" .name -}}
+    {{- $extra = append $extra (splitList "_" .name | rest | join "-" | lower) -}}
+  {{- end -}}
+{{- end -}}
+{{- toJson $extra -}}
+{{- end -}}
+
+{{- define "granary.generatedPeerSecret" -}}
+{{- include "granary.name" . }}-generated-peer-tls
+{{- end -}}
+
+{{/*
+The Secret with the members' certificate, or nothing. Members with it and without it cannot connect to each other, so only an install
+generates it. `helm template` does not: it takes every release for a new one, and would replace the CA at each run.
+*/}}
+{{- define "granary.peerSecret" -}}
+{{- if .Values.tls.peer.existingSecret -}}
+  {{- .Values.tls.peer.existingSecret -}}
+{{- else if eq .Values.engine "raft" -}}
+  {{- $secret := include "granary.generatedPeerSecret" . -}}
+  {{- $namespace := .Release.Namespace -}}
+  {{- $set := lookup "apps/v1" "StatefulSet" $namespace (include "granary.name" .) -}}
+  {{- $hasOwnFlags := include "granary.extraFlags" . | contains "\"peer-" -}}
+  {{- /* With a connection to Kubernetes, even an empty list is an object. */ -}}
+  {{- $isNew := and .Release.IsInstall (not $set) (not $hasOwnFlags) (lookup "apps/v1" "StatefulSet" $namespace "") -}}
+  {{- if or $isNew (lookup "v1" "Secret" $namespace $secret) -}}
+    {{- $secret -}}
+  {{- else if dig "spec" "template" "spec" "volumes" list $set | toJson | contains (quote $secret) -}}
+    {{- fail (printf "the members' Secret %s is missing: restore it from `helm get manifest`, or uninstall and install the release, which keeps the volumes" $secret) -}}
+  {{- end -}}
+{{- end -}}
+{{- end -}}

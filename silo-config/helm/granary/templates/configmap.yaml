@@ -1,5 +1,6 @@
 {{- include "granary.checkValues" . -}}
 {{- include "granary.checkChanges" . -}}
+{{- include "granary.checkRollout" . -}}
 {{- $name := include "granary.name" . -}}
 # What the volumes belong to, which upgrades are checked against. Like the volumes, it outlives the release.
 # A member reads the Raft settings only with an empty volume. They are not in the pod template, so changing them restarts no pod.
@@ -22,13 +23,10 @@ data:
     {{- $members = append $members (printf "%s-%d=https://%s-%d.%s:2380" $name . $name . (include "granary.peerDomain" $)) }}
   {{- end }}
   initialCluster: {{ join "," $members | quote }}
-  {{- $state := .Values.raft.initialClusterState }}
-  {{- if eq $state "auto" }}
-    {{- /* An upgrade alone is no evidence of a cluster: it may be correcting an install whose pods never started. */}}
-    {{- $installed := include "granary.installed" . | fromJson }}
-    {{- $ready := lookup "apps/v1" "StatefulSet" .Release.Namespace $name | dig "status" "readyReplicas" 0 }}
-    {{- $exists := and $installed (or $ready (eq $installed.initialClusterState "existing") (ne (int $installed.replicas) (int .Values.replicas))) }}
-    {{- $state = empty $exists | ternary "new" "existing" }}
+  {{- $state := include "granary.clusterState" . }}
+  # For the next upgrade, and for the pods of earlier charts.
+  initialClusterState: {{ $state | default "new" }}
+  {{- with $state }}
+  fixedClusterState: {{ . }}
   {{- end }}
-  initialClusterState: {{ $state }}
   {{- end }}

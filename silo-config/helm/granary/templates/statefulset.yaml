@@ -5,133 +5,18 @@ metadata:
   name: {{ $name }}
   namespace: {{ .Release.Namespace | quote }}
   labels: {{- include "granary.labels" . | nindent 4 }}
+  annotations:
+    checksum/pod: {{ include "granary.podChecksum" . | quote }}
 spec:
   serviceName: {{ $name }}-peers
   replicas: {{ int .Values.replicas }}
   # No Raft member is ready until a majority runs.
   podManagementPolicy: Parallel
+  # updateStrategy is left to the operator, so that an upgrade does not undo a change to OnDelete.
   selector:
     matchLabels: {{- include "granary.memberLabels" . | nindent 6 }}
   template:
-    metadata:
-      labels: {{ merge (include "granary.memberLabels" . | fromYaml) .Values.podLabels | toJson }}
-      {{- with .Values.podAnnotations }}
-      annotations: {{ toJson . }}
-      {{- end }}
-    spec:
-      serviceAccountName: {{ $name }}
-      # The server exits by itself after 20 seconds.
-      terminationGracePeriodSeconds: 25
-      {{- include "granary.podSettings" . | nindent 6 }}
-      affinity: {{ include "granary.affinity" . }}
-      {{- with .Values.topologySpreadConstraints }}
-      topologySpreadConstraints:
-        {{- range . }}
-        - {{ hasKey . "labelSelector" | ternary . (merge (dict "labelSelector" (dict "matchLabels" (include "granary.memberLabels" $ | fromYaml))) .) | toJson }}
-        {{- end }}
-      {{- end }}
-      containers:
-        - name: granary
-          image: {{ printf "%s:%s" .Values.image.repository (.Values.image.tag | default (replace "+" "_" .Chart.AppVersion)) | quote }}
-          imagePullPolicy: {{ .Values.image.pullPolicy }}
-          args:
-            {{- include "granary.args" . | nindent 12 }}
-            {{- range .Values.extraArgs }}
-            - {{ include "granary.literal" . }}
-            {{- end }}
-          env:
-            - name: POD_NAME
-              valueFrom: { fieldRef: { fieldPath: metadata.name } }
-            - name: POD_IP
-              valueFrom: { fieldRef: { fieldPath: status.podIP } }
-            {{- if eq .Values.engine "raft" }}
-            - name: ETCD_INITIAL_CLUSTER
-              valueFrom: { configMapKeyRef: { name: {{ $name }}-cluster, key: initialCluster } }
-            - name: ETCD_INITIAL_CLUSTER_STATE
-              valueFrom: { configMapKeyRef: { name: {{ $name }}-cluster, key: initialClusterState } }
-            {{- else }}
-            - name: GRANARY_POSTGRES
-              valueFrom: { secretKeyRef: { name: {{ quote .Values.postgres.existingSecret }}, key: {{ quote .Values.postgres.secretKey }} } }
-            {{- end }}
-            {{- with .Values.backup.s3.region }}
-            - name: AWS_REGION
-              value: {{ include "granary.literal" . }}
-            {{- end }}
-            {{- with .Values.backup.s3.existingSecret }}
-            - name: AWS_ACCESS_KEY_ID
-              valueFrom: { secretKeyRef: { name: {{ quote . }}, key: AWS_ACCESS_KEY_ID } }
-            - name: AWS_SECRET_ACCESS_KEY
-              valueFrom: { secretKeyRef: { name: {{ quote . }}, key: AWS_SECRET_ACCESS_KEY } }
-            {{- end }}
-            {{- range .Values.extraEnv }}
-            - name: {{ quote .name }}
-              {{- if .valueFrom }}
-              valueFrom: {{ toJson .valueFrom }}
-              {{- else }}
-              value: {{ include "granary.literal" .value }}
-              {{- end }}
-            {{- end }}
-          ports:
-            - { name: client, containerPort: 2379 }
-            - { name: peer, containerPort: 2380 }
-            - { name: metrics, containerPort: 2381 }
-          startupProbe:
-            httpGet: { path: /livez, port: metrics }
-            {{- toYaml .Values.startupProbe | nindent 12 }}
-          livenessProbe:
-            {{- if eq .Values.engine "raft" }}
-            # The other ports are closed while a member loads a snapshot.
-            tcpSocket: { port: peer }
-            {{- else }}
-            httpGet: { path: /livez, port: metrics }
-            {{- end }}
-            {{- toYaml .Values.livenessProbe | nindent 12 }}
-          readinessProbe:
-            # Reads are served even while the CORRUPT alarm is active.
-            httpGet: { path: "/readyz?exclude=data_corruption", port: metrics }
-            {{- toYaml .Values.readinessProbe | nindent 12 }}
-          resources: {{ toJson .Values.resources }}
-          securityContext: {{ toJson .Values.securityContext }}
-          volumeMounts:
-            - { name: data, mountPath: /data }
-            - { name: tmp, mountPath: /tmp }
-            {{- if .Values.tls.client.existingSecret }}
-            - { name: client-tls, mountPath: /etc/granary/client-tls, readOnly: true }
-            {{- end }}
-            {{- if .Values.tls.peer.existingSecret }}
-            - { name: peer-tls, mountPath: /etc/granary/peer-tls, readOnly: true }
-            {{- end }}
-            {{- if .Values.backup.encryption.existingSecret }}
-            - { name: backup-key, mountPath: /etc/granary/backup-key, readOnly: true }
-            {{- end }}
-            {{- if .Values.backup.existingClaim }}
-            - { name: backup, mountPath: /backup }
-            {{- end }}
-            {{- range .Values.extraVolumeMounts }}
-            - {{ toJson . }}
-            {{- end }}
-      volumes:
-        - { name: tmp, emptyDir: {} }
-        {{- if not .Values.persistence.enabled }}
-        - { name: data, emptyDir: {} }
-        {{- end }}
-        {{- with .Values.tls.client.existingSecret }}
-        - { name: client-tls, secret: { secretName: {{ quote . }} } }
-        {{- end }}
-        {{- with .Values.tls.peer.existingSecret }}
-        - { name: peer-tls, secret: { secretName: {{ quote . }} } }
-        {{- end }}
-        {{- with .Values.backup.encryption }}
-        {{- if .existingSecret }}
-        - { name: backup-key, secret: { secretName: {{ quote .existingSecret }}, items: [{ key: {{ quote .secretKey }}, path: key }] } }
-        {{- end }}
-        {{- end }}
-        {{- with .Values.backup.existingClaim }}
-        - { name: backup, persistentVolumeClaim: { claimName: {{ quote . }} } }
-        {{- end }}
-        {{- range .Values.extraVolumes }}
-        - {{ toJson . }}
-        {{- end }}
+    {{- include "granary.pod" . | nindent 4 }}
   {{- if .Values.persistence.enabled }}
   volumeClaimTemplates:
     - apiVersion: v1
