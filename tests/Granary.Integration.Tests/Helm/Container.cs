@@ -105,7 +105,8 @@ internal sealed partial record Container(string User, string Group, string[] Com
         }
 
         async Task<JsonObject> Data(string kind, JsonNode? name) =>
-            (await kubernetes.Get($"/api/v1/namespaces/{metadata["namespace"]}/{kind}/{name}", cancellationToken))["data"]?.AsObject() ?? [];
+            (await kubernetes.Get($"/api/v1/namespaces/{metadata["namespace"]}/{kind}/{name}", cancellationToken))["data"]?.AsObject()
+            ?? [];
     }
 
     private static IEnumerable<JsonNode> Items(JsonNode? array) => array?.AsArray().OfType<JsonNode>() ?? [];
