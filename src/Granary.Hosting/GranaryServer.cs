@@ -47,10 +47,9 @@ internal sealed partial class GranaryServer : IAsyncDisposable
         _app = app;
         _restart = restart;
         var siloFailed = app.Services.GetRequiredService<SiloFailure>().Failed;
-        if (storage.Cluster is RaftEngine raft)
+        if (storage.Cluster is RaftEngine)
         {
             // Exiting would take a voter away until a supervisor restarts it.
-            restart.RequestWhen(raft.ReopenNeeded);
             restart.RequestWhen(siloFailed);
         }
 

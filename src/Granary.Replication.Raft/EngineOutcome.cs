@@ -6,14 +6,10 @@ namespace Granary.Replication.Raft;
 internal sealed class EngineOutcome : IDisposable
 {
     private readonly TaskCompletionSource<string> _failed = new(TaskCreationOptions.RunContinuationsAsynchronously);
-    private readonly TaskCompletionSource<string> _reopen = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private readonly CancellationTokenSource _ended = new();
     private volatile bool _isRemoved;
 
     public Task<string> Failed => _failed.Task;
-
-    /// <summary>Completes with the reason when the replica must be closed, so that it can be replaced.</summary>
-    public Task<string> ReopenNeeded => _reopen.Task;
 
     public string? Failure => Failed.IsCompleted ? Failed.Result : null;
 
@@ -33,8 +29,6 @@ internal sealed class EngineOutcome : IDisposable
         _isRemoved = true;
         Fail(message);
     }
-
-    public void RequestReopen(string reason) => _reopen.TrySetResult(reason);
 
     /// <exception cref="EngineFailedException">The engine has failed.</exception>
     public void ThrowIfFailed()

@@ -45,9 +45,6 @@ public sealed class RaftEngine : IClusterEngine, IReplicaSource
     /// <summary>Completes with the reason when this member can no longer take part in the cluster.</summary>
     public Task<string> Failed => _member.Outcome.Failed;
 
-    /// <summary>Completes with the reason when the engine must be closed and opened again, because a snapshot has to replace the open replica.</summary>
-    public Task<string> ReopenNeeded => _member.Outcome.ReopenNeeded;
-
     /// <summary>Whether this member is the leader, or has received a request from one within the election timeout.</summary>
     public bool HasLeader => _member.Leadership.Seat is not null || _member.News.LastRequest.IsWithin(_member.Options.Times.LeaseTime);
 
@@ -114,11 +111,6 @@ public sealed class RaftEngine : IClusterEngine, IReplicaSource
     {
         _records = new RaftLogEngine(_member, replica, follower, known, _logger);
         (_member.Stored.Replica, _member.OnHeartbeat) = (replica, _records.OnHeartbeat);
-        if (_member.Fetcher.HasCopy)
-        {
-            _member.Outcome.RequestReopen("a snapshot has arrived during the start");
-        }
-
         return _records;
     }
 
@@ -127,7 +119,7 @@ public sealed class RaftEngine : IClusterEngine, IReplicaSource
     public void WaitUntilJoined(CancellationToken cancellationToken) => WaitUntil(() => IsJoined, cancellationToken);
 
     /// <remarks>
-    /// Only the leader can tell whether the log continues from the store, so this waits for it briefly, which saves a restart. It must not wait for long: the
+    /// Only the leader can tell whether the log continues from the store, so this waits for it briefly. It must not wait for long: the
     /// leader may be unable to commit until another member has fetched this one's replica.
     /// </remarks>
     public void Seed(IStore store, bool fromScratch, CancellationToken cancellationToken)

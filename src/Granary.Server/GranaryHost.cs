@@ -43,8 +43,8 @@ public sealed class GranaryHost : IAsyncDisposable
     public string OrleansClusterId => Services.GetRequiredService<ILocalSiloDetails>().ClusterId;
 
     /// <summary>
-    /// Completes with the reason when the server can no longer write, when the other members have declared its silo dead, when it must
-    /// restart to load a snapshot, or when one of your background services has failed.
+    /// Completes with the reason when the server can no longer write, when the other members have declared its silo dead, when its
+    /// peer address has changed, or when one of your background services has failed.
     /// Dispose of the host and exit then, so that a supervisor can restart the process. <see cref="RunAsync"/> does this automatically.
     /// </summary>
     public Task<string> Failed => _server.Failed;

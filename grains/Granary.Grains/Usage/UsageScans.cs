@@ -4,13 +4,23 @@ using Microsoft.Extensions.Logging;
 
 namespace Granary.Grains.Usage;
 
-/// <summary>Runs the replica's background scans: one at start-up for its size samples, and one for each new quota.</summary>
+/// <summary>Runs the replica's background scans: one of each new content for its size samples, and one for each new quota.</summary>
 internal sealed partial class UsageScans(Replica replica, TimeProvider time, ILogger<UsageScans> logger) : BackgroundService
 {
     private static readonly TimeSpan RetryInterval = TimeSpan.FromMinutes(1);
 
     protected override async Task ExecuteAsync(CancellationToken stoppingToken) =>
-        await Task.WhenAll(Scan(replica.Sizes.Scan, "size estimates", stoppingToken), CountQuotas(stoppingToken)).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        await Task.WhenAll(SampleSizes(stoppingToken), CountQuotas(stoppingToken)).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+
+    private async Task SampleSizes(CancellationToken stoppingToken)
+    {
+        while (true)
+        {
+            var replaced = replica.Content.Replaced;
+            await Scan(replica.Sizes.Scan, "size estimates", stoppingToken);
+            await replaced.WaitAsync(stoppingToken);
+        }
+    }
 
     private async Task CountQuotas(CancellationToken stoppingToken)
     {

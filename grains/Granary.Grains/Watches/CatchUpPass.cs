@@ -56,7 +56,8 @@ internal sealed class CatchUpPass(int maxChanges)
 
         // Checked after opening the view: history that is still kept now is in the view.
         var next = _parts[0].Place.Revision;
-        var readable = _pinsHistory && pin.IsKept(next) ? Math.Min(next - 1, view.CompactedRevision) : view.CompactedRevision;
+        var isKept = _pinsHistory && pin.IsKept(next) && next > replica.Content.CompactedRevision;
+        var readable = isKept ? Math.Min(next - 1, view.CompactedRevision) : view.CompactedRevision;
         var index = new KeyRangeIndex<List<Part>>();
         EventPlace? from = null;
         foreach (var part in _parts)

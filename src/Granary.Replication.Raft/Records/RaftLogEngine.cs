@@ -45,6 +45,12 @@ internal sealed partial class RaftLogEngine(RaftMember member, Replica replica, 
         {
             cancellationToken.ThrowIfCancellationRequested();
             member.Outcome.ThrowIfFailed();
+            if (member.Fetcher.HasCopy)
+            {
+                member.Leadership.LastReady.Forget();
+                member.Fetcher.Load(follower, cancellationToken);
+            }
+
             var seat = member.Leadership.Seat;
             var through = member.News.ApplicableIndex;
             if (_replay.Index < through && _replay.Step(through) is { } needed)

@@ -1,6 +1,7 @@
 using System.Diagnostics;
 using System.Runtime.CompilerServices;
 using Granary.Mvcc;
+using Granary.Replication.Engines;
 using Granary.Replication.Raft.Consensus;
 using Granary.Replication.Raft.Records;
 using Granary.Replication.Raft.Storage;
@@ -63,28 +64,48 @@ internal sealed partial class ReplicaFetcher(RaftMember member, SnapshotSpool sp
     {
         try
         {
-            spool.Consume((lastRecord, chunks) =>
-            {
-                if (lastRecord > member.Stored.Durable)
-                {
-                    var (start, logged) = (Stopwatch.GetTimestamp(), new LastTime());
-                    member.Stored.Durable = StoredReplica.Nothing;
-                    ReplicaCopy.Fill(store, chunks.Select((chunk, number) =>
-                    {
-                        cancellationToken.ThrowIfCancellationRequested();
-                        Report(logged, () => Log.Loading(logger, lastRecord, number));
-                        return chunk;
-                    }));
-                    member.Stored.Durable = lastRecord;
-                    Log.Loaded(logger, lastRecord, Stopwatch.GetElapsedTime(start).TotalSeconds);
-                }
-            });
+            Load(member.Stored.Durable, fill => fill(store), cancellationToken);
         }
         catch (InvalidDataException exception)
         {
             Log.Failed(logger, exception.Message);
         }
     }
+
+    /// <summary>Replaces the content of the open replica with the fetched copy, if that is newer.</summary>
+    /// <exception cref="EngineFailedException">The store is incomplete. The next start loads or fetches a copy again.</exception>
+    public void Load(Follower follower, CancellationToken cancellationToken)
+    {
+        try
+        {
+            Load(follower.AppliedIndex, follower.Replace, cancellationToken);
+        }
+        catch (Exception exception) when (exception is InvalidDataException or IOException)
+        {
+            throw new EngineFailedException($"a snapshot could not be loaded, which the next start tries again: {exception.Message}");
+        }
+    }
+
+    private void Load(long current, Action<Action<IStore>> replace, CancellationToken cancellationToken) => spool.Consume((lastRecord, chunks) =>
+    {
+        if (lastRecord <= current)
+        {
+            // The copy may be what has acknowledged the log's base, so the store must have those records before it is deleted.
+            member.Stored.Replica?.Flush();
+            return;
+        }
+
+        var (start, logged) = (Stopwatch.GetTimestamp(), new LastTime());
+        member.Stored.Durable = StoredReplica.Nothing;
+        replace(store => ReplicaCopy.Fill(store, chunks.Select((chunk, number) =>
+        {
+            cancellationToken.ThrowIfCancellationRequested();
+            Report(logged, () => Log.Loading(logger, lastRecord, number));
+            return chunk;
+        })));
+        member.Stored.Durable = lastRecord;
+        Log.Loaded(logger, lastRecord, Stopwatch.GetElapsedTime(start).TotalSeconds);
+    });
 
     private static void Report(LastTime logged, Action log)
     {
@@ -104,11 +125,7 @@ internal sealed partial class ReplicaFetcher(RaftMember member, SnapshotSpool sp
             {
                 if (await spool.Write(Receive(source, record, stopping)))
                 {
-                    if (member.Stored.Replica is not null)
-                    {
-                        member.Outcome.RequestReopen("this member lags too far to catch up from the log, and loads a snapshot");
-                    }
-
+                    member.News.Wake();
                     return;
                 }
             }

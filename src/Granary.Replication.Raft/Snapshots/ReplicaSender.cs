@@ -2,8 +2,8 @@ using Google.Protobuf;
 using Granary.Files;
 using Granary.Replication.Raft.Wire;
 using Granary.Replication.Roles;
+using Granary.Storage.Replicas;
 using Granary.Storage.Snapshots;
-using Granary.Storage.Stores;
 
 namespace Granary.Replication.Raft.Snapshots;
 
@@ -55,7 +55,7 @@ internal sealed class ReplicaSender(StoredReplica stored) : IDisposable
                 }
 
                 End(receiver);
-                transfer = _transfers[receiver] = new Transfer(request.TransferId, replica.Store.Snapshot());
+                transfer = _transfers[receiver] = new Transfer(request.TransferId, replica.View());
             }
 
             _used.Note();
@@ -71,10 +71,10 @@ internal sealed class ReplicaSender(StoredReplica stored) : IDisposable
         }
     }
 
-    private sealed class Transfer(ulong id, IStoreSnapshot snapshot) : IDisposable
+    private sealed class Transfer(ulong id, ReplicaView view) : IDisposable
     {
-        private readonly long _lastRecord = ReplicaCopy.StateOf(snapshot).AppliedIndex;
-        private readonly IEnumerator<byte[]> _chunks = ReplicaCopy.Chunks(snapshot).GetEnumerator();
+        private readonly long _lastRecord = view.State.AppliedIndex;
+        private readonly IEnumerator<byte[]> _chunks = ReplicaCopy.Chunks(view.Snapshot).GetEnumerator();
         private long _number = -1;
         private Chunk? _current;
         private bool _isDisposed;
@@ -105,7 +105,7 @@ internal sealed class ReplicaSender(StoredReplica stored) : IDisposable
             if (!Interlocked.Exchange(ref _isDisposed, true))
             {
                 _chunks.Dispose();
-                snapshot.Dispose();
+                view.Dispose();
             }
         }
     }

@@ -1,6 +1,7 @@
 using Granary.Log;
 using Granary.Replication.Commits;
 using Granary.Storage.Replicas;
+using Granary.Storage.Stores;
 using Microsoft.Extensions.Logging;
 
 namespace Granary.Replication.Roles;
@@ -101,6 +102,18 @@ public sealed partial class Follower(Replica replica, ILogger logger, Cancellati
             {
                 _replay.Publish();
             }
+        }
+
+        NotifyWaiters();
+    }
+
+    /// <inheritdoc cref="Replica.Replace"/>
+    public void Replace(Action<IStore> fill)
+    {
+        lock (_gate)
+        {
+            replica.Replace(fill);
+            _replay = new RecordReplay(replica);
         }
 
         NotifyWaiters();

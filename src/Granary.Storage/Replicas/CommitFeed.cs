@@ -99,6 +99,18 @@ public sealed class CommitFeed(long revision, int maxBytes)
         }
     }
 
+    /// <summary>Continues after a revision whose commits are only in the store, and wakes the subscribers.</summary>
+    internal void SkipTo(long revision)
+    {
+        lock (_gate)
+        {
+            Array.Clear(_ring);
+            (_first, _last, _bytes) = (revision + 1, revision, 0);
+        }
+
+        Publish([]);
+    }
+
     internal void Publish(List<AppliedCommit> commits)
     {
         lock (_gate)

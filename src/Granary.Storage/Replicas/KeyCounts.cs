@@ -41,10 +41,19 @@ internal sealed class KeyCounts(long revision)
                 }
                 else
                 {
-                    Forget();
-                    _changes.Forget(commit.Revision);
+                    Reset(commit.Revision);
                 }
             }
+        }
+    }
+
+    /// <summary>Discards all counts, because the changes up to a revision are unknown.</summary>
+    public void Reset(long revision)
+    {
+        lock (_gate)
+        {
+            Forget();
+            _changes.Forget(revision);
         }
     }
 

@@ -20,19 +20,27 @@ public sealed class PhysicalCompaction(Replica replica, int eventsPerStep)
     // The first event of the next step.
     private EventPlace _position;
 
+    // The content to which the progress belongs.
+    private StoreContent _content = replica.Content;
+
     private static ReadOnlySpan<byte> DoneKey => "compacted"u8;
 
     /// <summary>The revision up to which everything unreadable is gone; -1 before the first compaction.</summary>
     public long DoneRevision { get; private set; } = ReadDone(replica);
 
-    public bool IsDone => DoneRevision >= replica.State.CompactedRevision;
+    public bool IsDone => _content == replica.Content && DoneRevision >= replica.State.CompactedRevision;
 
     /// <summary>Performs one step; true once nothing is left to do.</summary>
     /// <param name="target">Where to end, if that is before the compacted revision.</param>
     /// <exception cref="StoreFullException">The disk is full. Nothing was removed; the same step can be tried again.</exception>
     public bool Step(long target = long.MaxValue)
     {
-        using var view = replica.View();
+        using var view = replica.View(out var content);
+        if (content != _content)
+        {
+            (DoneRevision, _position, _content) = (ReadDone(view.Snapshot), default, content);
+        }
+
         target = Math.Min(target, view.CompactedRevision);
         if (DoneRevision >= target)
         {
@@ -93,7 +101,11 @@ public sealed class PhysicalCompaction(Replica replica, int eventsPerStep)
             batch.Put(Family.Meta, DoneKey, value);
         }
 
-        replica.Store.Write(batch);
+        if (!replica.TryWrite(batch, content))
+        {
+            return false;
+        }
+
         _position = position;
         replica.Metrics.Compacted.Add(removed);
         replica.Metrics.CompactionStep.Record(Stopwatch.GetElapsedTime(stepStart).TotalMilliseconds);
@@ -114,6 +126,9 @@ public sealed class PhysicalCompaction(Replica replica, int eventsPerStep)
     private static long ReadDone(Replica replica)
     {
         using var snapshot = replica.Store.Snapshot();
-        return snapshot.Read(Family.Meta, DoneKey, 0, static (value, _) => (object)BinaryPrimitives.ReadInt64BigEndian(value)) is long done ? done : -1;
+        return ReadDone(snapshot);
     }
+
+    private static long ReadDone(IStoreSnapshot snapshot) =>
+        (long?)snapshot.Read(Family.Meta, DoneKey, 0, static (value, _) => (object)BinaryPrimitives.ReadInt64BigEndian(value)) ?? -1;
 }

@@ -156,6 +156,17 @@ public sealed class RecordBuffer
         }
     }
 
+    /// <summary>Continues after a state whose records were not applied here. The ends of earlier terms are unknown too.</summary>
+    internal void Reset(ReplicaState start)
+    {
+        lock (_gate)
+        {
+            _chunks.Clear();
+            _endedTerms.Clear();
+            (_last, _revision, _bytes) = (new LogPosition(start.LeaderId, start.AppliedIndex), start.Revision, 0);
+        }
+    }
+
     internal void Append(long index, LogRecord record, ReplicaState after)
     {
         var now = Now;

@@ -29,6 +29,10 @@ public sealed class Replica : IDisposable
     // Held while the store and the view of it change together. Otherwise Refresh could combine a new snapshot with the old state.
     private readonly Lock _publishing = new();
 
+    // Held while a replacement starts, and during each write of a physical compaction, which must not reach the new content.
+    private readonly Lock _replacing = new();
+    private volatile StoreContent _content = new(compactedRevision: -1);
+
     /// <param name="store">The store that holds the state.</param>
     /// <param name="feedBytes">The maximum size of the recent commits that are kept in memory for subscribers.</param>
     /// <param name="meters">The source of the replica's meter; null to publish no metrics.</param>
@@ -98,7 +102,11 @@ public sealed class Replica : IDisposable
     /// <summary>Whether a bulk deletion is waiting for disk space. It cannot finish until space is available or its history is compacted.</summary>
     public bool IsDeferredHeldUp => State.Deferred.Count > 0 && HasSpaceForHistory?.Invoke() == false;
 
+    /// <summary>The store, which is incomplete during <see cref="Replace"/>. Read it through a <see cref="View()"/>.</summary>
     public IStore Store => _store;
+
+    /// <summary>Identifies the store's content since it was opened or last replaced. It changes before the view does.</summary>
+    public StoreContent Content => _content;
 
     internal StorageMetrics Metrics { get; }
 
@@ -161,6 +169,47 @@ public sealed class Replica : IDisposable
         _applier.PublishCommits(Feed, span);
     }
 
+    /// <summary>Replaces the whole content with a later state of the same log. Only the applying thread may call it.</summary>
+    /// <remarks>
+    /// Readers keep the old state meanwhile, because the published view is a snapshot of the store. Everything that was derived from the
+    /// applied records is then reset, as if the replica had just been opened. Subscribers read the skipped commits from history.
+    /// </remarks>
+    /// <param name="fill">Rewrites the store. If it throws, the replica stays readable, but accepts no further changes.</param>
+    public void Replace(Action<IStore> fill)
+    {
+        Publish();
+        _staged.BeginChange();
+        var old = _content;
+        lock (_replacing)
+        {
+            lock (_publishing)
+            {
+                old.IsDiscarded = true;
+            }
+        }
+
+        fill(_store);
+        using (var snapshot = _store.Snapshot())
+        {
+            _staged.State = ReplicaState.Load(snapshot);
+        }
+
+        _staged.EndChange();
+        var state = _staged.State;
+        _counts.Reset(state.Revision);
+        RecentRecords?.Reset(state);
+        lock (_publishing)
+        {
+            _content = new StoreContent(state.CompactedRevision);
+            Quotas.Reset(state.Limits);
+            _views.Replace(state);
+            _waiters.OnPublished();
+        }
+
+        Feed.SkipTo(state.Revision);
+        old.MarkReplaced();
+    }
+
     /// <inheritdoc cref="CleanupWaiters.SettledView"/>
     public ValueTask<ReplicaView> SettledView(CancellationToken cancellationToken) => _waiters.SettledView(cancellationToken);
 
@@ -176,7 +225,10 @@ public sealed class Replica : IDisposable
         lock (_publishing)
         {
             _views.ThrowIfDisposed();
-            _views.Replace(State);
+            if (!_content.IsDiscarded)
+            {
+                _views.Replace(State);
+            }
         }
     }
 
@@ -221,6 +273,30 @@ public sealed class Replica : IDisposable
 
         _staged.Dispose();
         _store.Dispose();
+    }
+
+    /// <summary>Returns the published view, and the content that it shows.</summary>
+    internal ReplicaView View(out StoreContent content)
+    {
+        lock (_publishing)
+        {
+            content = _content;
+            return View();
+        }
+    }
+
+    /// <summary>Writes a batch that changes nothing visible, unless the content from which it was derived has been discarded.</summary>
+    internal bool TryWrite(IStoreBatch batch, StoreContent content)
+    {
+        lock (_replacing)
+        {
+            if (!content.IsDiscarded)
+            {
+                _store.Write(batch);
+            }
+
+            return !content.IsDiscarded;
+        }
     }
 
     private ReplicaView ViewAndThen(Action action)

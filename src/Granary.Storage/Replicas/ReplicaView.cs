@@ -40,7 +40,7 @@ public sealed class ReplicaView : IKeyspaceView, IDisposable
 
     public ReplicaState State { get; }
 
-    internal IStoreSnapshot Snapshot => _snapshot;
+    public IStoreSnapshot Snapshot => _snapshot;
 
     internal StorageMetrics Metrics { get; }
 

@@ -77,6 +77,13 @@ public sealed class QuotaCounters
         }
     }
 
+    /// <summary>Discards all counts, so that the prefixes of these limits are scanned again.</summary>
+    internal void Reset(LimitSet limits)
+    {
+        Add([], LimitSet.Empty);
+        Add([], limits);
+    }
+
     /// <summary>Adds the changes of a batch that is being published, and adopts its limits.</summary>
     internal void Add(List<VersionChange> changes, LimitSet limits)
     {

@@ -36,6 +36,48 @@ public sealed class RaftCatchUpTests : RaftTest
     }
 
     [Fact]
+    public async Task Across_a_snapshot_a_watch_resumes_from_history_or_is_canceled_as_compacted()
+    {
+        var group = await Found(3, SmallLog);
+        var leader = await group.AwaitLeader(Generous, Stop);
+        var lagging = AnyBut(group, leader);
+        using var watch = await OpenWatch.Start(lagging, "a");
+
+        var missed = await Miss(compacts: false);
+        var live = await Write(lagging, "a");
+        Assert.Equal([missed, live], await watch.RevisionsThrough(live));
+
+        missed = await Miss(compacts: true);
+        var canceled = await watch.Next();
+        Assert.Equal((true, missed + 1, 0), (canceled.Canceled, canceled.CompactRevision, canceled.Events.Count));
+        using var next = await OpenWatch.Start(lagging, "a");
+        live = await Write(lagging, "a");
+        Assert.Equal([live], await next.RevisionsThrough(live));
+        Assert.Equal(2, lagging.Log.Split("Loaded the snapshot").Length - 1);
+
+        await lagging.Kill(Stop);
+        await lagging.StartAgain(Stop);
+        await AssertEqualReplicas(group.Servers);
+
+        async Task<long> Miss(bool compacts)
+        {
+            group.PeerWireOf(lagging).Set(TcpProxy.Wire.Cut);
+            var revision = await Write(leader, "a");
+            await WriteMebibytes(leader, "large", 24);
+            if (compacts)
+            {
+                await Etcdctl(leader, "compaction", "--physical", $"{revision + 1}");
+            }
+
+            Task<double?> LogBytes() => RaftGroup.Metric(leader, "granary_raft_log_bytes", Stop);
+            await Eventually.Holds("the log is trimmed", async () => await LogBytes() < 20 << 20, Generous, Stop);
+            group.PeerWireOf(lagging).Set(TcpProxy.Wire.Whole);
+            await Read(lagging, "a");
+            return revision;
+        }
+    }
+
+    [Fact]
     public async Task A_restarted_member_serves_the_snapshot_that_its_quorum_depends_on()
     {
         var group = await Found(3, SmallLog);

@@ -1,0 +1,18 @@
+namespace Granary.Storage.Replicas;
+
+/// <summary>The content of a replica's store between two calls of <see cref="Replica.Replace"/>.</summary>
+public sealed class StoreContent(long compactedRevision)
+{
+    private readonly TaskCompletionSource _replaced = new(TaskCreationOptions.RunContinuationsAsynchronously);
+
+    /// <summary>The compacted revision of the copy that was loaded, or -1. History up to it may be gone, even if it was pinned here.</summary>
+    public long CompactedRevision => compactedRevision;
+
+    /// <summary>Completes when other content is visible.</summary>
+    public Task Replaced => _replaced.Task;
+
+    /// <summary>Whether the replacement has started. The replica's locks guard it.</summary>
+    internal bool IsDiscarded { get; set; }
+
+    internal void MarkReplaced() => _replaced.SetResult();
+}
