@@ -1,6 +1,6 @@
 using System.Net;
-using Granary.Hosting;
 using Granary.Hosting.Configuration;
+using Granary.Hosting.Lifetime;
 using Granary.Hosting.Membership;
 using Microsoft.Extensions.Logging.Abstractions;
 using Microsoft.Extensions.Time.Testing;

@@ -76,6 +76,18 @@ public sealed class DependencyTests
         Assert.Empty(users.Except(layers));
     }
 
+    // The settings select an engine, and a witness consists of the Raft engine alone.
+    [Fact]
+    public void The_host_names_an_engine_only_in_its_modules()
+    {
+        var hosting = Path.Combine(Repository.Root, "src", "Granary.Hosting");
+        string[] names = ["RaftEngine", "PostgresEngine", "Engine.Raft", "Engine.Postgres", "Engine.Memory", "Engine.Embedded"];
+        var folders = Directory.GetFiles(hosting, "*.cs", SearchOption.AllDirectories)
+            .Where(file => names.Any(File.ReadAllText(file).Contains))
+            .Select(file => Path.GetRelativePath(hosting, file).Split(Path.DirectorySeparatorChar)[0]);
+        Assert.Equal(["Configuration", "Engines", "Witnesses"], folders.Distinct().Order());
+    }
+
     private static string NameOf(string project) => Path.GetFileNameWithoutExtension(project)["Granary.".Length..];
 
     private static IEnumerable<string> Below(string project) => Allowed[project].SelectMany(static lower => Below(lower).Append(lower));

@@ -72,6 +72,17 @@ internal sealed class DataDirectory
         DurableFiles.FlushDirectory(Path);
     }
 
+    /// <exception cref="SettingsException">The directory's log is in a database.</exception>
+    public void RefuseSharedLog()
+    {
+        if (SharesLog)
+        {
+            throw new SettingsException(
+                $"{Path} holds a member's copy of a store whose log is in PostgreSQL: serve it with --engine=postgres, " +
+                "or copy it by `granary import --from ITS_ADDRESS --data-dir NEW`, and start here with NEW");
+        }
+    }
+
     public static RaftDirectory RaftIn(string path) => new(System.IO.Path.Combine(System.IO.Path.GetFullPath(path), RaftName));
 
     /// <summary>The directory of the server's self-signed certificates.</summary>

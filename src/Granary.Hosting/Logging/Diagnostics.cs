@@ -20,6 +20,9 @@ internal sealed class Diagnostics : IDisposable
 
     public ILoggerFactory Loggers { get; }
 
+    /// <summary>The logger for messages about the server as a whole.</summary>
+    public ILogger Logger => Loggers.CreateLogger("Granary");
+
     public IMeterFactory Meters { get; }
 
     public void Dispose() => _services.Dispose();

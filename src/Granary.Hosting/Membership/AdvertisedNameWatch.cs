@@ -1,6 +1,7 @@
 using System.Net;
 using System.Net.Sockets;
 using Granary.Hosting.Configuration;
+using Granary.Hosting.Lifetime;
 
 namespace Granary.Hosting.Membership;
 

@@ -2,6 +2,7 @@ using Granary.Api.Calls;
 using Granary.Api.Services;
 using Granary.Hosting.Configuration;
 using Granary.Hosting.Data;
+using Granary.Hosting.Lifetime;
 using Granary.Hosting.OrleansClients;
 using Granary.Replication.Engines;
 using Grpc.Core;
@@ -12,12 +13,12 @@ namespace Granary.Hosting.Membership;
 /// <summary>Restarts a single server on the Raft engine. It first checks what that start needs, because the change cannot be undone.</summary>
 /// <param name="options">The server's settings.</param>
 /// <param name="restart">Replaces the server.</param>
-/// <param name="canRestart">False if an application holds the server's services.</param>
-internal sealed class ClusterGrowth(ServerOptions options, ServerRestart restart, bool canRestart) : IClusterGrowth
+/// <param name="canGrow">False without a data directory, or if an application holds the server's services.</param>
+internal sealed class ClusterGrowth(ServerOptions options, ServerRestart restart, bool canGrow) : IClusterGrowth
 {
     public void Grow(RegisteredMember added)
     {
-        if (options.Engine == Engine.Memory || !canRestart)
+        if (!canGrow)
         {
             throw CallErrors.Of(StatusCode.Unimplemented, "etcdserver: this server cannot take further members while it runs: start it with --engine=raft");
         }

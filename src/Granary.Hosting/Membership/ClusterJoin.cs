@@ -41,7 +41,7 @@ internal sealed class ClusterJoin(
             },
             logger,
             cancellationToken);
-        if (options.Engine == Engine.Postgres)
+        if (directory.SharesLog)
         {
             directory.MarkSharedLog(self.Id);
         }

@@ -12,20 +12,16 @@ internal sealed record PeerEndpoint(IPEndPoint Listen, IPEndPoint Advertised)
 {
     private static readonly TimeSpan ResolveInterval = TimeSpan.FromMilliseconds(500);
 
-    /// <summary>Returns the endpoint of a starting member. A Raft member waits for its name to resolve, which for a new pod or container takes a moment.</summary>
-    /// <exception cref="SettingsException">The settings specify no usable endpoint, or it is in use.</exception>
-    public static async Task<PeerEndpoint> Reserve(ServerOptions options, ILogger logger, CancellationToken cancellationToken)
+    /// <summary>Waits until the advertised name resolves, which for a new pod or container takes a moment.</summary>
+    /// <exception cref="SettingsException">The settings specify no usable endpoint.</exception>
+    public static async Task WaitForName(ServerOptions options, ILogger logger, CancellationToken cancellationToken)
     {
         var retries = new RetryLog("DNS", logger);
-        while (options.Engine == Engine.Raft && Resolve(options) is null)
+        while (Resolve(options) is null)
         {
             retries.Failed(NotResolved(options));
             await Task.Delay(ResolveInterval, cancellationToken);
         }
-
-        var peer = Of(options);
-        MustBeFree(options);
-        return peer;
     }
 
     /// <summary>
@@ -63,11 +59,12 @@ internal sealed record PeerEndpoint(IPEndPoint Listen, IPEndPoint Advertised)
     /// <exception cref="SettingsException">The settings specify no usable endpoint.</exception>
     public static PeerEndpoint Of(ServerOptions options)
     {
-        var listen = (options.ListenPeerUrls.Count == 1 || options.Engine == Engine.Raft) && options.ListenPeerUrls[0].EndPoint is { } endpoint
-            ? endpoint
-            : throw new SettingsException("--listen-peer-urls: specify exactly one address and port, such as http://10.0.0.1:2380");
+        var listen = options.ListenPeerUrls is [{ EndPoint: { } endpoint }, ..] ? endpoint : throw NotOneAddress();
         return new PeerEndpoint(listen, Resolve(options) ?? throw new SettingsException(NotResolved(options)));
     }
+
+    public static SettingsException NotOneAddress() =>
+        new("--listen-peer-urls: specify exactly one address and port, such as http://10.0.0.1:2380");
 
     private static string NotResolved(ServerOptions options) =>
         $"--initial-advertise-peer-urls={options.AdvertisedPeerUrls[0]}: {new Uri(options.AdvertisedPeerUrls[0]).Host} does not resolve to an address: check DNS, or use an IP address";

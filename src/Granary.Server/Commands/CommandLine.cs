@@ -40,7 +40,7 @@ internal static class CommandLine
         HomeDirectory.Ensure();
 
         // The library would handle signals only after the command's first await.
-        using var termination = new Termination(GranaryServer.ExitTimeout);
+        using var termination = new Termination(ServerProcess.ExitTimeout);
         return await parsed.InvokeAsync(
             new InvocationConfiguration { EnableDefaultExceptionHandler = false, ProcessTerminationTimeout = null }, termination.Requested);
     }

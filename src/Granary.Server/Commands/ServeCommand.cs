@@ -79,7 +79,7 @@ internal static class ServeCommand
         try
         {
             var options = Settings.Read(flags, configFile, Environment.GetEnvironmentVariables(), standardError.Warn);
-            await GranaryServer.Run(options, cancellationToken, configureSilo);
+            await ServerProcess.Run(options, cancellationToken, configureSilo);
             return 0;
         }
         catch (SettingsException exception)

@@ -2,7 +2,7 @@ using Granary.Backup.Uploading;
 using Granary.Hosting.Configuration;
 using Granary.Storage.Snapshots;
 
-namespace Granary.Hosting;
+namespace Granary.Hosting.Startup;
 
 /// <summary>Runs the <see cref="BackupAgent"/> for the lifetime of the server.</summary>
 internal sealed class BackupService(BackupAgent agent) : IHostedService, IDisposable

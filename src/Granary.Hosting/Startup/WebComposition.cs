@@ -1,14 +1,18 @@
 using System.Diagnostics.Metrics;
 using Granary.Api;
+using Granary.Api.Audit;
+using Granary.Api.Identity;
 using Granary.Api.Services;
 using Granary.Gateway;
 using Granary.Gateway.PlainKeys;
-using Granary.Grains.Replication;
+using Granary.Grains.Identity;
 using Granary.Hosting.Configuration;
-using Granary.Hosting.Data;
+using Granary.Hosting.Engines;
 using Granary.Hosting.GrpcTransport;
 using Granary.Hosting.Health;
 using Granary.Hosting.Http;
+using Granary.Hosting.Jwt;
+using Granary.Hosting.Lifetime;
 using Granary.Hosting.Listening;
 using Granary.Hosting.Logging;
 using Granary.Hosting.Membership;
@@ -23,7 +27,7 @@ using Microsoft.Extensions.Diagnostics.HealthChecks;
 using Microsoft.Extensions.Hosting.Systemd;
 using Orleans.Runtime;
 
-namespace Granary.Hosting;
+namespace Granary.Hosting.Startup;
 
 /// <summary>Composes the web application: listeners, services and the HTTP handlers.</summary>
 internal static class WebComposition
@@ -51,23 +55,20 @@ internal static class WebComposition
     }
 
     /// <summary>Adds the certificate if a listener needs one. A self-signed one is kept in the data directory, which must be open.</summary>
-    public static void AddTls(IServiceCollection services, ServerOptions options, ILoggerFactory loggers)
+    public static void AddTls(IServiceCollection services, ServerOptions options, Func<string> directory, ILoggerFactory loggers)
     {
         if (options.AllListenUrls.Any(static url => url.IsSecure))
         {
-            var tls = options.Tls.HasCertificate ? options.Tls
-                : options.Engine == Engine.Memory ? throw new SettingsException(
-                    "--auto-tls keeps its certificate in the data directory, which --engine=memory does not have: " +
-                    "set --cert-file and --key-file")
-                : AutoCertificate.Use(options.Tls, DataDirectory.CertificatesIn(options.EffectiveDataDirectory), options.AllListenUrls);
+            var tls = options.Tls.HasCertificate ? options.Tls : AutoCertificate.Use(options.Tls, directory(), options.AllListenUrls);
             services.AddSingleton(new ServerTls(tls, TimeProvider.System, loggers.CreateLogger<ServerTls>()));
         }
     }
 
     /// <summary>All that needs no storage yet.</summary>
-    public static WebApplicationBuilder Prepare(ServerOptions options, PeerEndpoint? peer, GatewayPort? gateway, ServerRestart restart, IMeterFactory meters, bool isProgram)
+    public static WebApplicationBuilder Prepare(ServerContext server, EngineModule engine, PeerEndpoint? peer, GatewayPort? gateway)
     {
-        var builder = CreateBuilder(options, meters);
+        var (options, isProgram) = (server.Options, server.IsProgram);
+        var builder = CreateBuilder(options, server.Diagnostics.Meters);
         if (isProgram)
         {
             // Notifies systemd of readiness and shutdown. The configured log format is kept.
@@ -76,28 +77,8 @@ internal static class WebComposition
         }
 
         BackupService.AddTo(builder.Services, options);
-        builder.UseOrleans(silo => silo.UseGranary(options, peer, gateway));
-        if (options.IsCluster)
-        {
-            // Starts after the silo, and before the client ports open.
-            builder.Services.AddHostedService<ClusterJoin>();
-            builder.Services.AddHostedService(static services => services.GetRequiredService<MemberDirectory>());
-            builder.Services.AddHostedService<PeerProbes>();
-            builder.Services.AddSingleton<PeerMetrics>();
-            builder.Services.AddSingleton<PeerTraffic>();
-            builder.Services.AddSingleton<MemberDirectory>();
-            builder.Services.AddSingleton(new CorruptionCheckOptions(options.CorruptCheckTime));
-        }
-
-        if (options.Engine == Engine.Raft)
-        {
-            builder.Services.AddSingleton(peer!).AddHostedService<AdvertisedNameWatch>();
-            builder.Services.AddOptions<LoggerFilterOptions>().Configure<QuietSiloStop>(static (filters, quiet) => quiet.AddTo(filters));
-            builder.Services.AddSingleton(new QuietSiloStop(options.LogLevel));
-        }
-
-        builder.Services.AddSingleton<IClusterGrowth>(new ClusterGrowth(options, restart, isProgram));
-        builder.Services.AddSingleton(restart);
+        builder.UseOrleans(silo => silo.UseGranary(options, engine, peer, gateway));
+        builder.Services.AddSingleton(server.Restart);
         builder.Services.AddSingleton(options);
         if (isProgram)
         {
@@ -120,6 +101,22 @@ internal static class WebComposition
         return builder;
     }
 
+    /// <summary>Adds the audit log, the tokens and the certificates, once the data directory is open.</summary>
+    public static void AddSecurity(IServiceCollection services, ServerContext server, EngineModule engine)
+    {
+        var (options, loggers) = (server.Options, server.Diagnostics.Loggers);
+        if (options.AuditLog is { } audit)
+        {
+            services.AddSingleton(OpenAuditLog(audit));
+        }
+
+        var simple = new SimpleTokens(options.AuthTokenTtl, TimeProvider.System);
+        ITokens tokens = options.Jwt is { } jwt ? new JwtTokens(jwt, TimeProvider.System, loggers.CreateLogger<JwtTokens>()) : simple;
+        services.AddSingleton(tokens).AddSingleton<ISessions>(simple);
+        AddTls(services, options, engine.CertificateDirectory, loggers);
+        PeerTls.SecureGateway(services, options, loggers);
+    }
+
     /// <summary>Builds the application, once the storage is open.</summary>
     public static async Task<WebApplication> Assemble(WebApplicationBuilder builder)
     {
@@ -131,6 +128,18 @@ internal static class WebComposition
         await silo;
         app.Services.BeginInstruments();
         return app;
+    }
+
+    private static AuditLog OpenAuditLog(string target)
+    {
+        try
+        {
+            return new AuditLog(target, TimeProvider.System);
+        }
+        catch (Exception exception) when (exception is IOException or UnauthorizedAccessException)
+        {
+            throw new SettingsException($"--audit-log: {target} cannot be written: {SystemErrors.OfFile(exception, target)}");
+        }
     }
 
     private static HttpFront Front(WebApplication app)

@@ -1,6 +1,6 @@
 using Granary.Hosting.Configuration;
 
-namespace Granary.Hosting;
+namespace Granary.Hosting.Lifetime;
 
 /// <summary>A server's request to be replaced by a new one on the same data directory. The replica, the engine and the silo's address are fixed for a server's life.</summary>
 internal sealed partial class ServerRestart(ILogger logger)

@@ -1,7 +1,7 @@
 using Granary.Api.Health;
 using Granary.Replication.Raft;
 
-namespace Granary.Hosting.Health;
+namespace Granary.Hosting.Witnesses;
 
 /// <summary>Determines a witness's health. A log that is half full is reported as the NOSPACE alarm that it will cause.</summary>
 internal sealed class WitnessProbe(RaftEngine engine) : IHealthProbe

@@ -1,6 +1,6 @@
 using Microsoft.Extensions.Hosting.Systemd;
 
-namespace Granary.Hosting;
+namespace Granary.Hosting.Lifetime;
 
 /// <summary>Keeps a restart within the process from being reported to systemd as a shutdown, after which systemd would kill the process.</summary>
 internal sealed class RestartingNotifier(ServerRestart restart) : ISystemdNotifier

@@ -3,12 +3,13 @@ using Granary.Hosting.Configuration;
 using Granary.Hosting.Data;
 using Granary.Hosting.Logging;
 using Granary.Hosting.Membership;
+using Granary.Hosting.Startup;
 using Granary.Log.Segments;
 using Granary.Replication.Engines;
 using Granary.Replication.Raft;
 using Microsoft.Extensions.Hosting.Systemd;
 
-namespace Granary.Hosting;
+namespace Granary.Hosting.Witnesses;
 
 /// <summary>A member that votes and keeps the log. It has no replica, no silo and no client ports.</summary>
 internal static partial class Witness
@@ -19,12 +20,7 @@ internal static partial class Witness
     public static async Task Run(ServerOptions options, CancellationToken cancellationToken)
     {
         using var diagnostics = new Diagnostics(options);
-        var logger = diagnostics.Loggers.CreateLogger("Granary");
-        foreach (var advisory in options.Advisories)
-        {
-            LogAdvisory(logger, advisory);
-        }
-
+        StartupLog.Advisories(diagnostics.Logger, options);
         var directory = DataDirectory.Open(options.EffectiveDataDirectory);
         if (directory.Raft.Exists ? !directory.Raft.IsOfWitness : Directory.Exists(directory.Store) || directory.HasLog)
         {
@@ -38,18 +34,18 @@ internal static partial class Witness
         }
         catch (EngineFailedException failed)
         {
-            throw new SettingsException(ServerStorage.Describe(failed, options));
+            throw new SettingsException(StartFailures.Describe(failed, options)!);
         }
     }
 
     private static async Task Vote(ServerOptions options, DataDirectory directory, Diagnostics diagnostics, CancellationToken cancellationToken)
     {
-        var (loggers, logger) = (diagnostics.Loggers, diagnostics.Loggers.CreateLogger("Granary"));
+        var loggers = diagnostics.Loggers;
         var settings = RaftSettings.ForEngine(options, directory.Raft, PeerTls.Of(options, loggers));
         using var engine = await RaftEngine.Start(settings, store: null, loggers, cancellationToken);
         await using var monitoring = await WitnessMonitoring.Start(options, engine, diagnostics.Meters, loggers, cancellationToken);
         engine.WaitUntilJoined(cancellationToken);
-        LogReady(logger, ProductVersion.Granary, engine.MemberId, engine.Place);
+        LogReady(diagnostics.Logger, ProductVersion.Granary, engine.MemberId, engine.Place);
         new SystemdNotifier().Notify(ServiceState.Ready);
         await ((Task)engine.Failed).WaitAsync(cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         if (engine.Failed.IsCompleted)
@@ -57,9 +53,6 @@ internal static partial class Witness
             throw new ServerFailedException($"exiting: {await engine.Failed}");
         }
     }
-
-    [LoggerMessage(7, LogLevel.Warning, "{Advisory}")]
-    private static partial void LogAdvisory(ILogger logger, string advisory);
 
     [LoggerMessage(10, LogLevel.Information, "granary {Version}: ready to vote as witness {Member:x} of {Cluster}")]
     private static partial void LogReady(ILogger logger, string version, ulong member, string cluster);

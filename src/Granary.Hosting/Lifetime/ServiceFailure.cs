@@ -1,4 +1,4 @@
-namespace Granary.Hosting;
+namespace Granary.Hosting.Lifetime;
 
 /// <summary>
 /// Finds a failed background service of the application. The host stops after such a failure, without distinguishing it from a requested stop.

@@ -1,4 +1,4 @@
-namespace Granary.Hosting;
+namespace Granary.Hosting.Lifetime;
 
 /// <summary>
 /// Leaves signal handling to the program. The command has its own (<c>Termination</c>), and an embedding application exits as it would without the

@@ -3,12 +3,14 @@ using System.Net.Sockets;
 using Granary.Api.Calls;
 using Granary.Gateway;
 using Granary.Hosting.Configuration;
+using Granary.Hosting.Data;
 using Granary.Hosting.Health;
 using Granary.Hosting.Http;
 using Granary.Hosting.Metrics;
+using Granary.Hosting.Startup;
 using Granary.Replication.Raft;
 
-namespace Granary.Hosting;
+namespace Granary.Hosting.Witnesses;
 
 /// <summary>Serves a witness's health checks and metrics.</summary>
 internal static class WitnessMonitoring
@@ -25,7 +27,7 @@ internal static class WitnessMonitoring
 
         options = options with { ListenClientUrls = [], ListenClientHttpUrls = [] };
         var builder = WebComposition.CreateBuilder(options, meters);
-        WebComposition.AddTls(builder.Services, options, loggers);
+        WebComposition.AddTls(builder.Services, options, () => DataDirectory.CertificatesIn(options.EffectiveDataDirectory), loggers);
         builder.Services.AddSingleton<LongRunningCalls>();
         var app = builder.Build();
         var metrics = ((IApplicationBuilder)app).New();

@@ -1,0 +1,98 @@
+using Granary.Grains.Hosting;
+using Granary.Grains.Replication;
+using Granary.Hosting.Data;
+using Granary.Hosting.Lifetime;
+using Granary.Hosting.Membership;
+using Granary.Hosting.Metrics;
+using Granary.Hosting.OrleansClients;
+using Granary.Replication.Commits;
+using Granary.Replication.Engines;
+using Granary.Replication.Roles;
+using Orleans.Configuration;
+
+namespace Granary.Hosting.Engines;
+
+/// <summary>What the engines of a cluster share: a silo among others, and a replica that follows or leads.</summary>
+internal abstract class ClusterModule(ServerContext server) : EngineModule(server)
+{
+    private (IClusterEngine Engine, RoleLoop Roles, PeerTls? Tls) _opened;
+
+    public override Task<PeerEndpoint?> ReservePeerEndpoint(CancellationToken cancellationToken)
+    {
+        var peer = PeerEndpoint.Of(Options);
+        PeerEndpoint.MustBeFree(Options);
+        return Task.FromResult<PeerEndpoint?>(peer);
+    }
+
+    // The leader and the location of its grains are known without Orleans, so nothing depends on how soon a silo is declared dead. Late is
+    // better than early, because a silo that was only slow has to stop.
+    public override void ConfigureSilo(ISiloBuilder silo, PeerEndpoint? peer, GatewayPort? gateway)
+    {
+        silo.Configure<SiloOptions>(one => one.SiloName = Options.Name);
+        silo.Configure<EndpointOptions>(endpoint =>
+        {
+            endpoint.AdvertisedIPAddress = peer!.Advertised.Address;
+            endpoint.SiloPort = peer.Advertised.Port;
+            endpoint.SiloListeningEndpoint = peer.Listen;
+            endpoint.GatewayPort = 0;
+        });
+        silo.Configure<ClusterMembershipOptions>(static membership =>
+        {
+            membership.ProbeTimeout = TimeSpan.FromSeconds(2);
+            membership.NumMissedProbesLimit = 3;
+            membership.NumVotesForDeathDeclaration = 1;
+            membership.TableRefreshTimeout = TimeSpan.FromSeconds(10);
+            membership.DefunctSiloExpiration = TimeSpan.FromHours(1);
+            membership.DefunctSiloCleanupPeriod = TimeSpan.FromMinutes(10);
+            membership.MaxJoinAttemptTime = TimeSpan.FromMinutes(1);
+
+            // That time is measured by the joining silo's clock, which may be behind. Its stale entry is removed when it restarts.
+            membership.EvictWhenMaxJoinAttemptTimeExceeded = false;
+
+            // A joining silo contacts all recently live silos and waits for those that do not respond. Keep that short,
+            // because all may have been killed.
+            membership.IAmAliveTablePublishTimeout = TimeSpan.FromSeconds(0.5);
+            membership.NumMissedTableIAmAliveLimit = 3;
+        });
+
+        // Starts after the silo, and before the client ports open.
+        silo.Services.AddHostedService<ClusterJoin>();
+        silo.Services.AddSingleton<MemberDirectory>().AddHostedService(static services => services.GetRequiredService<MemberDirectory>());
+        silo.Services.AddHostedService<PeerProbes>().AddSingleton<PeerMetrics>().AddSingleton<PeerTraffic>();
+        silo.Services.AddSingleton(new CorruptionCheckOptions(Options.CorruptCheckTime));
+    }
+
+    public override async Task AddStorage(IServiceCollection services, ServerStorage storage, CancellationToken cancellationToken)
+    {
+        var (engine, roles, tls) = _opened;
+        services.AddGranaryStorage(storage.Replica, roles, engine);
+        if (tls is not null)
+        {
+            await tls.RegisterCertificate(Options.Name, cancellationToken);
+        }
+
+        services.AddOptions<SiloConnectionOptions>().Configure<PeerTraffic>((connections, traffic) =>
+        {
+            tls?.Secure(connections);
+            traffic.Count(connections);
+        });
+
+        var logger = Loggers.CreateLogger<ClusterJoin>();
+        var name = await engine.WhenAvailable(engine.ReadClusterName, logger, cancellationToken);
+        services.Configure<ClusterOptions>(cluster => (cluster.ClusterId, cluster.ServiceId) = (name, "granary"));
+        SiloIdentity.AddTo(services, await engine.WhenAvailable(() => engine.ReadSiloAddresses(cancellationToken), logger, cancellationToken));
+    }
+
+    /// <summary>Opens the replica of a seeded store, and applies the log as far as it is committed.</summary>
+    protected async Task<ServerStorage> Follow(
+        ResourceStack resources, IClusterEngine engine, PeerTls? tls, DiskReplica disk, CommitLogOptions log, CancellationToken cancellationToken)
+    {
+        tls?.Engine = engine;
+        var replica = disk.OpenReplica(Server.Diagnostics.Meters, cancellationToken);
+        await disk.Verified;
+        var roles = resources.Add(new RoleLoop(engine, replica, Options.Times, log with { Capacity = disk.Capacity }, Loggers));
+        engine.ReplicaSource.CatchUp(roles.Follower, cancellationToken);
+        _opened = (engine, roles, tls);
+        return new ServerStorage(replica, roles.Log, disk.TemporarySpace, engine.Place);
+    }
+}

@@ -1,0 +1,114 @@
+using Granary.Hosting.Configuration;
+using Granary.Hosting.Data;
+using Granary.Hosting.Lifetime;
+using Granary.Hosting.Membership;
+using Granary.Hosting.OrleansClients;
+using Granary.Replication.Raft;
+using Granary.Replication.Raft.Startup;
+using Orleans.Configuration;
+
+namespace Granary.Hosting.Engines;
+
+/// <summary>A member of a Raft cluster, with a replica.</summary>
+internal sealed class RaftModule(ServerContext server) : ClusterModule(server)
+{
+    private RaftEngine? _engine;
+
+    public override Task<string> Failed => _engine?.Failed ?? base.Failed;
+
+    public override async Task<PeerEndpoint?> ReservePeerEndpoint(CancellationToken cancellationToken)
+    {
+        await PeerEndpoint.WaitForName(Options, Server.Diagnostics.Logger, cancellationToken);
+        return await base.ReservePeerEndpoint(cancellationToken);
+    }
+
+    public override void ConfigureSilo(ISiloBuilder silo, PeerEndpoint? peer, GatewayPort? gateway)
+    {
+        base.ConfigureSilo(silo, peer, gateway);
+        silo.Configure<ClusterMembershipOptions>(static membership =>
+        {
+            // A member whose silo is declared dead restarts, which takes its vote away for a moment.
+            membership.NumMissedProbesLimit = 8;
+
+            // This table has no heartbeats, and reports every silo as alive at the time of the read.
+            membership.IAmAliveTablePublishTimeout = TimeSpan.FromSeconds(30);
+        });
+        silo.Services.AddSingleton(peer!).AddHostedService<AdvertisedNameWatch>();
+        silo.Services.AddOptions<LoggerFilterOptions>().Configure<QuietSiloStop>(static (filters, quiet) => quiet.AddTo(filters));
+        silo.Services.AddSingleton(new QuietSiloStop(Options.LogLevel));
+
+        // An embedding application's ConfigureEndpoints opens no port.
+        SiloListeners.Replace<SharedSiloPort>(silo.Services, isGateway: false);
+        if (gateway is null)
+        {
+            SiloListeners.Replace<NoSiloPort>(silo.Services, isGateway: true);
+        }
+    }
+
+    public override async Task<ServerStorage> OpenStorage(ResourceStack resources, CancellationToken cancellationToken)
+    {
+        var directory = DataDirectory.Open(Options.EffectiveDataDirectory);
+        directory.RefuseSharedLog();
+        if (directory.Raft.IsOfWitness)
+        {
+            throw new SettingsException(
+                $"{directory.Path} belongs to a witness: set --witness. " +
+                "To give this member a replica, remove it and add it again with an empty data directory");
+        }
+
+        if (directory.HasLog && !directory.Raft.Exists)
+        {
+            await GrowIntoCluster(directory, cancellationToken);
+        }
+
+        var disk = LockReplica(resources, directory, cancellationToken);
+        if (directory.HasLog)
+        {
+            Directory.Delete(directory.Log, recursive: true);
+        }
+
+        var tls = PeerTls.Of(Options, Loggers);
+        var store = disk.OpenStore();
+        var settings = RaftSettings.ForEngine(Options, directory.Raft, tls);
+        _engine = resources.Add(await RaftEngine.Start(settings, store, Loggers, cancellationToken));
+        _engine.Observe(Server.Diagnostics.Meters);
+        _engine.Seed(store, fromScratch: false, cancellationToken);
+
+        // The engine flushes the replica itself, in every role.
+        var log = LogOptions with { InitialClusterId = _engine.ClusterId, MaxReplayBytes = long.MaxValue };
+        var storage = await Follow(resources, _engine, tls, disk, log, cancellationToken);
+        return storage with { Location = $"{directory.Path}, member {_engine.MemberId:x} of {_engine.Place}" };
+    }
+
+    public override Task AddStorage(IServiceCollection services, ServerStorage storage, CancellationToken cancellationToken) =>
+        base.AddStorage(services.AddSingleton(_engine!.Port), storage, cancellationToken);
+
+    public override Task<string> FatalFailure(Task<string> siloFailed)
+    {
+        // Exiting would take a voter away until a supervisor restarts it.
+        Server.Restart.RequestWhen(siloFailed);
+        return Failed;
+    }
+
+    // The Raft directory appears only when the store has all records, and the embedded log is deleted only after that.
+    private async Task GrowIntoCluster(DataDirectory directory, CancellationToken cancellationToken)
+    {
+        if (Options.Raft.NamesSeveralMembers && !directory.Raft.HasAddedMember)
+        {
+            throw new SettingsException(
+                $"{directory.Path} holds the data of a single server, which the other members in --initial-cluster do not have. " +
+                "Start it without that flag and add them with `etcdctl member add`, or restore a snapshot of it on every member");
+        }
+
+        await using var resources = new ResourceStack();
+        var disk = LockReplica(resources, directory, cancellationToken);
+        var (replica, _) = await EmbeddedModule.ReplayLog(Server, resources, directory, disk, cancellationToken);
+        replica.Flush();
+
+        // A server without an ID was killed during its first start, before it had written anything.
+        if (replica.State.ClusterId != 0)
+        {
+            await Founding.Grow(RaftSettings.ForEngine(Options, directory.Raft, tls: null), replica.State);
+        }
+    }
+}

@@ -1,0 +1,80 @@
+using Granary.Hosting.Configuration;
+using Granary.Hosting.Lifetime;
+using Granary.Hosting.Logging;
+using Granary.Hosting.Witnesses;
+
+namespace Granary.Hosting;
+
+/// <summary>The life of a process that exists for one server or witness.</summary>
+internal static class ServerProcess
+{
+    /// <summary>The time after which a stopping process exits, whatever it is still waiting for.</summary>
+    public static readonly TimeSpan ExitTimeout = 2 * GranaryServer.ShutdownTimeout;
+
+    // How long a server that can no longer write reports that to health checks before it exits.
+    private static readonly TimeSpan FailureNotice = TimeSpan.FromSeconds(2);
+
+    /// <summary>Runs until the process is asked to stop. A server that asks for a restart is replaced within the process.</summary>
+    /// <exception cref="SettingsException">The server cannot start.</exception>
+    /// <exception cref="ServerFailedException">The server can no longer write, or its silo or a service has failed.</exception>
+    public static async Task Run(ServerOptions options, CancellationToken cancellationToken, Action<ISiloBuilder>? configureSilo = null)
+    {
+        if (options.Raft.IsWitness)
+        {
+            await Witness.Run(options, cancellationToken);
+            return;
+        }
+
+        while (await ServeUntilRestart(options, configureSilo, cancellationToken) && !cancellationToken.IsCancellationRequested)
+        {
+            options = ServerRestart.OptionsAfter(options);
+        }
+    }
+
+    // Returns whether the server has asked for a restart.
+    private static async Task<bool> ServeUntilRestart(
+        ServerOptions options, Action<ISiloBuilder>? configureSilo, CancellationToken cancellationToken)
+    {
+        using var watchdog = new CancellationTokenSource();
+        await using var server = await GranaryServer.Start(options, cancellationToken, configureSilo, isProgram: true);
+        var lifetime = server.Services.GetRequiredService<IHostApplicationLifetime>();
+        using var stopping = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, lifetime.ApplicationStopping);
+        await ((Task)server.Failed).WaitAsync(stopping.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        if (ServiceFailure.In(server.Services) is { } service)
+        {
+            throw Failure($"exiting: {service}");
+        }
+
+        if (server.NeedsRestart)
+        {
+            LimitStop($"exiting, because the server could not be stopped in time: {await server.Failed}");
+            return !stopping.IsCancellationRequested;
+        }
+
+        if (server.Failed.IsCompleted)
+        {
+            var failure = Failure($"exiting, because writes are no longer possible: {await server.Failed}");
+            await Task.Delay(FailureNotice, stopping.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            throw failure;
+        }
+
+        return false;
+
+        ServerFailedException Failure(string cause)
+        {
+            LimitStop(cause);
+            return new ServerFailedException(cause);
+        }
+
+        // Every stop has the same time limit as one after a signal.
+        void LimitStop(string cause)
+        {
+            watchdog.Token.Register(() =>
+            {
+                new StandardError(options.LogFormat).Fail(cause);
+                Environment.Exit(ServerFailedException.ExitCode);
+            });
+            watchdog.CancelAfter(ExitTimeout);
+        }
+    }
+}

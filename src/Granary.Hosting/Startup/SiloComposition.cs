@@ -1,0 +1,59 @@
+using Granary.Grains.Hosting;
+using Granary.Grains.KeyRanges;
+using Granary.Hosting.Configuration;
+using Granary.Hosting.Engines;
+using Granary.Hosting.InCluster;
+using Granary.Hosting.Membership;
+using Granary.Hosting.OrleansClients;
+using Granary.Orleans;
+using Granary.WebConsole.GrainDashboard;
+using Orleans.Configuration;
+using Orleans.Runtime;
+
+namespace Granary.Hosting.Startup;
+
+/// <summary>Composes the silo that is in the same process.</summary>
+internal static class SiloComposition
+{
+    public static void UseGranary(
+        this ISiloBuilder silo, ServerOptions options, EngineModule engine, PeerEndpoint? peer, GatewayPort? gateway)
+    {
+        silo.AddGranaryGrains(new KeyRangeOptions
+        {
+            CompactionBatchLimit = options.CompactionBatchLimit,
+            CompactionSleepInterval = options.CompactionSleepInterval,
+            AutoCompaction = options.AutoCompaction,
+            Balancing = options.Balancing,
+            ResponseMemoryBytes = options.ResponseMemoryBytes,
+        });
+        silo.Services.AddSingleton<SiloFailure>();
+        silo.Services.AddSingleton<IFatalErrorHandler>(static services => services.GetRequiredService<SiloFailure>());
+        engine.ConfigureSilo(silo, peer, gateway);
+        silo.Services.AddSingleton<InClusterAdapter>();
+        if (gateway is not null)
+        {
+            silo.Services.AddSingleton(gateway).Configure<EndpointOptions>(gateway.AddTo);
+        }
+
+        if (options.EnableGrainDashboard)
+        {
+            silo.AddGrainDashboard(isAlone: !options.IsCluster);
+        }
+
+        silo.LeaveOutGrainsOfNoDashboard();
+
+        // Grains of an embedding application may let the client's exceptions reach their callers.
+        silo.Services.AllowClientExceptions();
+
+        // Calls last as long as their client waits: compactions and long scans take their time.
+        silo.Configure<SiloMessagingOptions>(messaging =>
+        {
+            messaging.ResponseTimeout = TimeSpan.FromMinutes(10);
+            messaging.CancelRequestOnTimeout = true;
+        });
+
+        // By default Orleans preallocates its directory cache for a million grain addresses. Granary's own grains need none.
+        silo.Configure<GrainDirectoryOptions>(static directory => directory.CacheSize = 50_000);
+        silo.Configure<GrainCollectionOptions>(collection => collection.CollectionAge = TimeSpan.FromDays(1));
+    }
+}

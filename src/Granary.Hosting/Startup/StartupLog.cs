@@ -1,0 +1,88 @@
+using System.Net;
+using Granary.Api;
+using Granary.Hosting.Configuration;
+using Granary.Hosting.Data;
+using Granary.Hosting.Listening;
+using Granary.Hosting.OrleansClients;
+using Orleans.Runtime;
+
+namespace Granary.Hosting.Startup;
+
+/// <summary>What a server logs when it starts.</summary>
+internal static partial class StartupLog
+{
+    public static void Advisories(ILogger logger, ServerOptions options)
+    {
+        foreach (var advisory in options.Advisories)
+        {
+            Log.Advisory(logger, advisory);
+        }
+    }
+
+    public static void Ready(ILogger logger, ServerOptions options, ServerStorage storage, IServiceProvider services)
+    {
+        var state = storage.Replica.State;
+        Log.Started(logger, ProductVersion.Granary, options.Engine, storage.Location, state.Revision, state.Term);
+        LogUrls(logger, options, services.GetRequiredService<BoundUrls>());
+        if (services.GetService<GatewayPort>() is { } orleans)
+        {
+            var cluster = services.GetRequiredService<ILocalSiloDetails>().ClusterId;
+            Log.ListeningForOrleansClients(logger, orleans.Advertised, cluster);
+        }
+
+        if (logger.IsEnabled(LogLevel.Debug))
+        {
+            var budget = GC.GetConfigurationVariables().GetValueOrDefault("GCGen0MaxBudget");
+            Log.AllocationBudget(logger, budget);
+        }
+
+        Log.Ready(logger);
+    }
+
+    private static void LogUrls(ILogger logger, ServerOptions options, BoundUrls urls)
+    {
+        foreach (var (url, purpose) in urls.All)
+        {
+            var service = purpose switch
+            {
+                ListenerPurpose.Http => "HTTP requests",
+                ListenerPurpose.Monitoring => "health checks and metrics",
+                _ => "client requests",
+            };
+            Log.Listening(logger, service, url.Text);
+            if (purpose.HasFlag(ListenerPurpose.Grpc) && !url.IsSecure && options.Tls.HasCertificate)
+            {
+                Log.Plain(logger, url.Text);
+            }
+        }
+
+        if (options.EnableConsole && options.EnableGrpcGateway && urls.Console is { } console)
+        {
+            Log.Listening(logger, "the console", console);
+        }
+    }
+
+    private static partial class Log
+    {
+        [LoggerMessage(1, LogLevel.Information, "granary {Version}: engine {Engine}, data in {Place}, revision {Revision}, term {Term}")]
+        public static partial void Started(ILogger logger, string version, Engine engine, string place, long revision, long term);
+
+        [LoggerMessage(2, LogLevel.Information, "serving {Service} on {Url}")]
+        public static partial void Listening(ILogger logger, string service, string url);
+
+        [LoggerMessage(9, LogLevel.Information, "serving Orleans clients on {Endpoint}, with cluster ID {ClusterId}")]
+        public static partial void ListeningForOrleansClients(ILogger logger, IPEndPoint endpoint, string clusterId);
+
+        [LoggerMessage(8, LogLevel.Debug, "the garbage collector's generation 0 budget is {Bytes} bytes")]
+        public static partial void AllocationBudget(ILogger logger, object? bytes);
+
+        [LoggerMessage(5, LogLevel.Warning, "{Url} is not secured by TLS, although a certificate is configured: listen on https:// to use it")]
+        public static partial void Plain(ILogger logger, string url);
+
+        [LoggerMessage(7, LogLevel.Warning, "{Advisory}")]
+        public static partial void Advisory(ILogger logger, string advisory);
+
+        [LoggerMessage(3, LogLevel.Information, "ready to serve client requests")]
+        public static partial void Ready(ILogger logger);
+    }
+}
