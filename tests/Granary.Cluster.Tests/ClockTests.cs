@@ -35,7 +35,7 @@ public sealed class ClockTests : GroupTest
         await Task.WhenAll(group.Servers.Select(static server => server.Kill(Stop)));
         if (group is PostgresGroup { Database: var database })
         {
-            await database.Execute("UPDATE granary.silos SET alive_at = alive_at + interval '1 hour'", Stop);
+            await database.Execute("UPDATE granary.silo SET alive_at = alive_at + interval '1 hour'", Stop);
         }
 
         var (first, second) = (group.Servers[0], group.Servers[1]);
