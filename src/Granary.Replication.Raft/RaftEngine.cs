@@ -12,6 +12,7 @@ using Granary.Storage.Snapshots;
 using Granary.Storage.Stores;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
+using Orleans.Runtime;
 
 namespace Granary.Replication.Raft;
 
@@ -104,8 +105,12 @@ public sealed class RaftEngine : IClusterEngine, IReplicaSource
         return [.. state.Silos.Select(static silo => silo.Address), .. state.Members.Select(static row => row.Silo)];
     }
 
-    public void AddMembershipTable(IServiceCollection services) =>
+    public void AddMembershipTable(IServiceCollection services)
+    {
         services.AddSingleton<IMembershipTable>(provider => ActivatorUtilities.CreateInstance<RaftMembershipTable>(provider, _member));
+        services.AddHostedService(provider => new SiloTableUpdates(
+            _member.View, _member.Options.Times.HeartbeatInterval, provider.GetRequiredService<IClusterMembershipService>()));
+    }
 
     public ILogEngine Attach(Replica replica, Follower follower, KnownLeader known)
     {

@@ -99,7 +99,7 @@ internal sealed class RaftMember : IAsyncDisposable
     /// <summary>Receives the term of each request from a leader.</summary>
     public Action<long>? OnHeartbeat { get; set; }
 
-    /// <summary>Completes when the cluster state has this process's data directory and release.</summary>
+    /// <summary>Completes when the cluster state has this process's data directory and release, and no earlier silo.</summary>
     public Task Registered { get; private set; } = Task.CompletedTask;
 
     public async Task Start(CancellationToken cancellationToken)
@@ -176,6 +176,7 @@ internal sealed class RaftMember : IAsyncDisposable
                     (row.Name, row.DirectoryId, row.IsWitness) = (Options.Name, Identity.DirectoryId, Identity.IsWitness);
                     (row.Release, row.MaxVersion) = (Options.Release, ClusterVersion.Supported);
                     next.RaiseVersion();
+                    next.RetireSilos(silo => silo.MemberId == Id);
                 });
                 return;
             }

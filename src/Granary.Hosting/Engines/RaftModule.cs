@@ -6,6 +6,7 @@ using Granary.Hosting.OrleansClients;
 using Granary.Replication.Raft;
 using Granary.Replication.Raft.Startup;
 using Orleans.Configuration;
+using Orleans.Runtime;
 
 namespace Granary.Hosting.Engines;
 
@@ -15,6 +16,9 @@ internal sealed class RaftModule(ServerContext server) : ClusterModule(server)
     private RaftEngine? _engine;
 
     public override Task<string> Failed => _engine?.Failed ?? base.Failed;
+
+    // Granary's own grains follow the leader. Those of an application, its Orleans clients or the dashboard move only from a dead silo.
+    private bool FailsOverGrains => Server.ConfigureSilo is not null || Options.ListenOrleansUrl is not null || Options.EnableGrainDashboard;
 
     public override async Task<PeerEndpoint?> ReservePeerEndpoint(CancellationToken cancellationToken)
     {
@@ -33,6 +37,8 @@ internal sealed class RaftModule(ServerContext server) : ClusterModule(server)
             // This table has no heartbeats, and reports every silo as alive at the time of the read.
             membership.IAmAliveTablePublishTimeout = TimeSpan.FromSeconds(30);
         });
+        silo.Services.AddSingleton<SiloLifecycleSubject>(
+            services => ActivatorUtilities.CreateInstance<IndependentSiloLifecycle>(services, FailsOverGrains));
         silo.Services.AddSingleton(peer!).AddHostedService<AdvertisedNameWatch>();
         silo.Services.AddOptions<LoggerFilterOptions>().Configure<QuietSiloStop>(static (filters, quiet) => quiet.AddTo(filters));
         silo.Services.AddSingleton(new QuietSiloStop(Options.LogLevel));
@@ -69,7 +75,7 @@ internal sealed class RaftModule(ServerContext server) : ClusterModule(server)
 
         var tls = PeerTls.Of(Options, Loggers);
         var store = disk.OpenStore();
-        var settings = RaftSettings.ForEngine(Options, directory.Raft, tls);
+        var settings = RaftSettings.ForEngine(Options, directory.Raft, tls) with { FailsOverGrains = FailsOverGrains };
         _engine = resources.Add(await RaftEngine.Start(settings, store, Loggers, cancellationToken));
         _engine.Observe(Server.Diagnostics.Meters);
         _engine.Seed(store, fromScratch: false, cancellationToken);

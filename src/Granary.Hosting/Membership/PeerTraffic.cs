@@ -12,7 +12,7 @@ using Orleans.Serialization.Session;
 
 namespace Granary.Hosting.Membership;
 
-/// <summary>Counts the bytes of Orleans' connections between silos, by the other silo.</summary>
+/// <summary>Counts the bytes of Orleans' connections between silos, by the other silo, and closes those of a silent one.</summary>
 /// <remarks>
 /// Orleans sends in both directions over a connection, and only its preamble identifies the silo that opened one. The preamble is a length and an
 /// object in Orleans' version-tolerant wire format. It is read here without being consumed.
@@ -22,6 +22,9 @@ internal sealed class PeerTraffic(PeerMetrics metrics, SerializerSessionPool ses
     private const int MaxPreambleBytes = 1024;
     private const uint SiloAddressField = 2;
 
+    // Silos call each other every second or two. A connection is closed after this many seconds without any data from its silo.
+    private const int MaxSilentSeconds = 10;
+
     private static readonly TimeSpan PreambleTimeout = TimeSpan.FromSeconds(5);
 
     public void Count(SiloConnectionOptions connections)
@@ -30,7 +33,30 @@ internal sealed class PeerTraffic(PeerMetrics metrics, SerializerSessionPool ses
         connections.ConfigureSiloInboundConnection(builder => builder.Use(next => async connection => await Serve(await PeekSender(connection.Transport.Input), connection, next)));
     }
 
-    private Task Serve(EndPoint? silo, ConnectionContext connection, ConnectionDelegate next) => silo is null ? next(connection) : metrics.TrafficOf(silo).Serve(connection, next);
+    // After a partition, TCP can take minutes to retransmit, or to notice that the other side is gone. A new connection works immediately.
+    private async Task Serve(EndPoint? silo, ConnectionContext connection, ConnectionDelegate next)
+    {
+        if (silo is null)
+        {
+            await next(connection);
+            return;
+        }
+
+        var traffic = metrics.TrafficOf(silo);
+        var (received, silentSeconds, second) = (traffic.ReceivedBytes, 0, TimeSpan.FromSeconds(1));
+        await using var timer = TimeProvider.System.CreateTimer(_ => CloseIfSilent(), state: null, second, second);
+        await traffic.Serve(connection, next);
+
+        // Ticks are counted, so that a pause of this process closes nothing.
+        void CloseIfSilent()
+        {
+            (silentSeconds, received) = (traffic.ReceivedBytes == received ? silentSeconds + 1 : 0, traffic.ReceivedBytes);
+            if (silentSeconds == MaxSilentSeconds)
+            {
+                connection.Abort();
+            }
+        }
+    }
 
     // Any failure leaves the connection uncounted, and Orleans reports it when it reads the same bytes.
     private async Task<EndPoint?> PeekSender(PipeReader input)

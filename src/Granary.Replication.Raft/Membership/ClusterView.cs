@@ -8,6 +8,7 @@ namespace Granary.Replication.Raft.Membership;
 internal sealed class ClusterView
 {
     private readonly Lock _gate = new();
+    private readonly Signal _changed = new();
     private readonly RaftLog _log;
     private readonly ClusterState _logged;
     private ClusterState _known;
@@ -45,12 +46,19 @@ internal sealed class ClusterView
     /// <summary>Also considers the log as it was at the start. A restarted member does not know what is committed, but needs the newest addresses to find out.</summary>
     public ClusterState Latest => Known is var known && known.Sequence >= _logged.Sequence ? known : _logged;
 
+    /// <summary>Completes when a later state becomes known, which requires a call of another member of this class.</summary>
+    public Task NextChange => _changed.Next;
+
     /// <summary>Adopts a committed state if it is later than the known one.</summary>
     public void Learn(ClusterState? state)
     {
         lock (_gate)
         {
-            _known = state?.Sequence > _known.Sequence ? state : _known;
+            if (state?.Sequence > _known.Sequence)
+            {
+                _known = state;
+                _changed.Notify();
+            }
         }
     }
 }

@@ -1,5 +1,6 @@
 using System.Diagnostics;
 using System.Globalization;
+using System.Net;
 using Granary.Replication.Engines;
 using Granary.Replication.Raft.Wire;
 using Microsoft.Extensions.Hosting;
@@ -12,13 +13,15 @@ namespace Granary.Replication.Raft.Membership;
 
 /// <summary>Orleans' membership table, as a part of the cluster state. As the contract requires, a row changes only together with the table version.</summary>
 /// <remarks>
-/// Silos write no heartbeats, which would be log entries. Orleans uses them to skip dead silos when it joins; here a joining silo asks the members instead.
+/// Silos write no heartbeats, which would be log entries. A silo is dead when its member has a new process or was removed. Only with
+/// <see cref="RaftEngineOptions.FailsOverGrains"/> is an unreachable one declared dead too, and never while the leader reaches its member.
 /// </remarks>
 internal sealed partial class RaftMembershipTable : IMembershipTable
 {
     private readonly RaftMember _member;
     private readonly ILogger _logger;
     private readonly string _silo;
+    private readonly IPEndPoint _endpoint;
     private readonly CancellationToken _stopping;
     private bool _hasFailedWhileStopping;
 
@@ -27,6 +30,10 @@ internal sealed partial class RaftMembershipTable : IMembershipTable
     {
         (_member, _stopping, _logger) = (member, lifetime.ApplicationStopping, logger);
         member.Silo = _silo = silo.SiloAddress.ToParsableString();
+        _endpoint = silo.SiloAddress.Endpoint;
+
+        // A member of another release may not learn of changes from the log.
+        options.Value.UseLivenessGossip = member.View.Known.Members.Any(row => row.HasStarted() && row.Release != member.Options.Release);
 
         // Orleans retries each status update of a stopping silo for as long as it would retry a join, and ignores the host's shutdown timeout.
         _stopping.Register(() => options.Value.MaxJoinAttemptTime = TimeSpan.FromMilliseconds(100));
@@ -38,7 +45,7 @@ internal sealed partial class RaftMembershipTable : IMembershipTable
     {
         // A process that the cluster refuses must not retire the member's silo.
         await _member.Registered.WaitAsync(cancellationToken);
-        while (true)
+        while (_member.Options.FailsOverGrains)
         {
             try
             {
@@ -106,10 +113,14 @@ internal sealed partial class RaftMembershipTable : IMembershipTable
         var address = entry.SiloAddress.ToParsableString();
         var isWritten = false;
         await Run(timeout => _member.State.Change(
-            (next, _) =>
+            (next, current) =>
             {
                 var row = next.Silos.FirstOrDefault(row => row.Address == address);
                 isWritten = Etag(next.SiloTableVersion) == version.VersionEtag && (row is null ? null : Etag(row.Version)) == etag;
+
+                // Only this member's link to the other has failed.
+                var isOfActiveMember = row is not null && current.Active.Contains(row.MemberId);
+                isWritten &= !(entry.Status == SiloStatus.Dead && isOfActiveMember && !entry.SiloAddress.Endpoint.Equals(_endpoint));
                 if (isWritten)
                 {
                     if (row is null)
@@ -144,7 +155,8 @@ internal sealed partial class RaftMembershipTable : IMembershipTable
         }
     }
 
-    // A joining silo must reach every active one, and Orleans takes many seconds to evict a dead one. A silo is certainly dead if its member now has another.
+    // An application may call grains as soon as its silo has started, and Orleans takes many seconds to evict a dead one. A silo is
+    // certainly dead if its member now has another.
     // If its member responds neither to this one nor to the leader, it is at worst cut off, and starts a new silo when it returns.
     private async Task RetireDeadSilos(CancellationToken cancellationToken)
     {

@@ -52,7 +52,8 @@ public sealed class RaftFailoverTests : RaftTest
     [Trait(Tier.Name, Tier.Full)]
     public async Task An_isolated_leader_serves_no_stale_read_and_returns_without_exiting()
     {
-        var group = await Found(3);
+        // The dashboard's grains must fail over.
+        var group = await Found(3, "--enable-grain-dashboard");
         var leader = await group.AwaitLeader(Generous, Stop);
         var (process, other) = (leader.ProcessId, AnyBut(group, leader));
         await Write(leader, "a", "old");
