@@ -43,7 +43,7 @@ public static partial class DurableFiles
     /// <summary>Makes the creations, renames and removals in a directory durable.</summary>
     public static void FlushDirectory(string directory) => FlushDirectory(directory, mayBeUnreadable: false);
 
-    /// <summary>Flushes and closes a temporary file, and renames it. After a crash, the path has the old content or all of the new.</summary>
+    /// <summary>Flushes and closes a temporary file, and renames it. A crash leaves the old content or all of the new.</summary>
     public static void Replace(string path, FileStream temporary, bool overwrite = true)
     {
         Flush(temporary);
@@ -105,7 +105,8 @@ public static partial class DurableFiles
 
     private static string ParentOf(string path) => Path.GetFullPath(Path.Combine(path, ".."));
 
-    private static IOException Failure(string call, string name) => new($"{call} of {name} failed: {Marshal.GetLastPInvokeErrorMessage()}.");
+    private static IOException Failure(string call, string name) =>
+        new($"{call} of {name} failed: {Marshal.GetLastPInvokeErrorMessage()}.");
 
     [LibraryImport("libc", EntryPoint = "open", SetLastError = true, StringMarshalling = StringMarshalling.Utf8)]
     private static partial int Open(string path, int flags);

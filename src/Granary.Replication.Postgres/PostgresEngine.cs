@@ -39,7 +39,8 @@ public sealed class PostgresEngine : IClusterEngine, IReplicaSource
     public Task<string> ReadClusterName() => _database.Attempt(session => session.Sql($"SELECT cluster FROM {_database.SiloTable}").Scalar<string>());
 
     public async Task<IReadOnlyList<string>> ReadSiloAddresses(CancellationToken cancellationToken) => await _database.Attempt(session =>
-        session.Sql($"SELECT address FROM {_database.Silos} UNION SELECT silo FROM {_database.Members}").Rows(static row => row.GetString(0)));
+        session.Sql($"SELECT address FROM {_database.Silos} UNION SELECT silo FROM {_database.Members}")
+            .Rows(static row => row.GetString(0)));
 
     public void AddMembershipTable(IServiceCollection services) =>
         services.AddSingleton<IMembershipTable>(provider => ActivatorUtilities.CreateInstance<PostgresMembershipTable>(provider, _database));

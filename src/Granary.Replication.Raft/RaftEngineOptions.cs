@@ -46,7 +46,7 @@ public sealed record RaftEngineOptions
     /// <summary>Whether a change of members is rejected if it endangers the quorum.</summary>
     public bool ChecksReconfiguration { get; init; } = true;
 
-    /// <summary>Whether the silo of a member that the leader cannot reach is declared dead, so that its grains move to other silos.</summary>
+    /// <summary>Whether the silo of a member that the leader cannot reach is declared dead, so that its grains fail over.</summary>
     public bool FailsOverGrains { get; init; }
 
     /// <summary>How much of the log is kept for a lagging member.</summary>

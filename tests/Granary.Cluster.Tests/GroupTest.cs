@@ -46,12 +46,15 @@ public abstract class GroupTest : ClusterTest, IAsyncDisposable
         group.Servers.First(server => !others.Contains(server));
 
     protected static async Task<StatusResponse> StatusOf(Server server) =>
-        await new Maintenance.MaintenanceClient(server.Channel).StatusAsync(new StatusRequest(), deadline: DateTime.UtcNow + Generous, cancellationToken: Stop);
+        await new Maintenance.MaintenanceClient(server.Channel)
+            .StatusAsync(new StatusRequest(), deadline: DateTime.UtcNow + Generous, cancellationToken: Stop);
 
-    protected static async Task<string> IdOf(Server server) => (await StatusOf(server)).Header.MemberId.ToString("x", CultureInfo.InvariantCulture);
+    protected static async Task<string> IdOf(Server server) =>
+        (await StatusOf(server)).Header.MemberId.ToString("x", CultureInfo.InvariantCulture);
 
     protected static async Task<IReadOnlyList<Member>> MembersOf(Server server) =>
-        (await Retried(async () => await new Protos.Cluster.ClusterClient(server.Channel).MemberListAsync(new MemberListRequest { Linearizable = true }, cancellationToken: Stop))).Members;
+        (await Retried(async () => await new Protos.Cluster.ClusterClient(server.Channel)
+            .MemberListAsync(new MemberListRequest { Linearizable = true }, cancellationToken: Stop))).Members;
 
     /// <summary>Repeats an idempotent call while the cluster is unavailable.</summary>
     protected static async Task<T> Retried<T>(Func<Task<T>> call)
@@ -85,7 +88,8 @@ public abstract class GroupTest : ClusterTest, IAsyncDisposable
     {
         for (var i = 0; i < count; i++)
         {
-            var put = new PutRequest { Key = ByteString.CopyFromUtf8($"{prefix}{i}"), Value = ByteString.CopyFrom(RandomNumberGenerator.GetBytes(1 << 20)) };
+            var value = ByteString.CopyFrom(RandomNumberGenerator.GetBytes(1 << 20));
+            var put = new PutRequest { Key = ByteString.CopyFromUtf8($"{prefix}{i}"), Value = value };
             await Retried(async () => await new KV.KVClient(server.Channel).PutAsync(put, cancellationToken: Stop));
         }
     }
@@ -98,14 +102,16 @@ public abstract class GroupTest : ClusterTest, IAsyncDisposable
         foreach (var server in servers)
         {
             await Read(server, "compared");
-            hashes.Add((await Retried(async () => await new Maintenance.MaintenanceClient(server.Channel).HashKVAsync(new HashKVRequest { Revision = revision }, cancellationToken: Stop))).Hash);
+            hashes.Add((await Retried(async () => await new Maintenance.MaintenanceClient(server.Channel)
+                .HashKVAsync(new HashKVRequest { Revision = revision }, cancellationToken: Stop))).Hash);
         }
 
         Assert.Single(hashes.Distinct());
     }
 
     protected static Task Logs(Server server, string words) =>
-        Eventually.Holds($"the log has \"{words}\"", () => Task.FromResult(server.Log.Contains(words, StringComparison.Ordinal)), 2 * Generous, Stop);
+        Eventually.Holds(
+            $"the log has \"{words}\"", () => Task.FromResult(server.Log.Contains(words, StringComparison.Ordinal)), 2 * Generous, Stop);
 
     /// <summary>Runs etcdctl, and requires it to succeed.</summary>
     protected static async Task<string> Etcdctl(Server server, params string[] arguments)

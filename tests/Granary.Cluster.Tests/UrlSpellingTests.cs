@@ -21,6 +21,8 @@ public sealed class UrlSpellingTests : GroupTest
         Directory.Delete(member.DataDirectory, recursive: true);
         member.Flags.Add("--initial-cluster-state=existing");
         await member.StartAgain(Stop);
-        Assert.Equal(group.Servers.Select(static server => server.MemberName).Order(), (await MembersOf(other)).Select(static one => one.Name).Order());
+        Assert.Equal(
+            group.Servers.Select(static server => server.MemberName).Order(),
+            (await MembersOf(other)).Select(static one => one.Name).Order());
     }
 }

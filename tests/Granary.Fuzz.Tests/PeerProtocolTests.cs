@@ -23,7 +23,8 @@ public sealed class PeerProtocolTests : IDisposable
             mutator =>
             {
                 var request = FuzzedMember.Framed(WireMessages.Of(PeerRequest.Descriptor, mutator));
-                return new FuzzInput("the peer port", [.. mutator.OneIn(3) ? mutator.Mutate(_member.Handshake) : _member.Handshake, .. request]);
+                return new FuzzInput(
+                    "the peer port", [.. mutator.OneIn(3) ? mutator.Mutate(_member.Handshake) : _member.Handshake, .. request]);
             },
             async input =>
             {
@@ -43,7 +44,7 @@ public sealed class PeerProtocolTests : IDisposable
             Append(EntryKind.Data, EntryPayload.OfGroup(1, 2, [1, 9, 2, 9, 9])),
             Append(EntryKind.Data, EntryPayload.OfState(state)),
             Append(EntryKind.Voters, ids.Encode()),
-            new() { Term = 2, Base = new BaseRequest { Last = new Position { Index = 9, Term = 2 }, Voters = { ids.Ids }, Summary = summary } },
+            new() { Term = 2, Base = new() { Last = new() { Index = 9, Term = 2 }, Voters = { ids.Ids }, Summary = summary } },
             new() { Term = 2, PreVote = new VoteRequest { Last = start, Committed = start } },
             new() { Term = 2, Vote = new VoteRequest { Last = start } },
         ];

@@ -13,7 +13,8 @@ public sealed class InitialClusterTests
     public void Two_spellings_are_one_URL(string first, string second)
     {
         Assert.Null(Parse($"a={first}").ObjectionTo("a", [second]));
-        Assert.Contains("occurs twice", Assert.Throws<FormatException>(() => Parse($"a={first},b={second}")).Message, StringComparison.Ordinal);
+        Assert.Contains(
+            "occurs twice", Assert.Throws<FormatException>(() => Parse($"a={first},b={second}")).Message, StringComparison.Ordinal);
         Assert.Equal([first, second], Assert.Single(Parse($"a={first},a={second}").Members).Urls);
     }
 

@@ -71,7 +71,8 @@ internal static class Flags
                 (o, v) => o with { Raft = o.Raft with { ForcesNewCluster = FlagValues.Bool(v) } }),
             new("witness", "", "Vote and keep the log, but keep no replica and serve no clients (default: false).",
                 (o, v) => o with { Raft = o.Raft with { IsWitness = FlagValues.Bool(v) } }, IsOwn: true),
-            new("witness-log-bytes", "SIZE", "Log that a witness keeps for a member that is down. At this size, the cluster rejects writes " +
+            new("witness-log-bytes", "SIZE",
+                "Log that a witness keeps for a member that is down. At this size, the cluster rejects writes " +
                 "(default: four times --raft-log-bytes, and at least 256MiB).",
                 (o, v) => o with { Raft = o.Raft with { WitnessLogBytes = FlagValues.Bytes(v, 64 << 20, 1L << 40) } }, IsOwn: true),
             new("raft-log-bytes", "SIZE", "Log kept in memory for a lagging member. A member that lags further loads a snapshot (default: 64MiB).",

@@ -66,7 +66,8 @@ internal sealed class DataDirectory
     {
         // A known ID is always written: after a failed flush, the file can be read although it is not on the disk. It has a fixed width, so
         // that it is replaced by one write and never truncated.
-        using var file = PrivateFiles.Open(SharedLogFile, new FileStreamOptions { Mode = FileMode.OpenOrCreate, Access = FileAccess.Write });
+        using var file = PrivateFiles.Open(
+            SharedLogFile, new FileStreamOptions { Mode = FileMode.OpenOrCreate, Access = FileAccess.Write });
         file.Write(Encoding.ASCII.GetBytes(memberId?.ToString("x16", CultureInfo.InvariantCulture) ?? ""));
         DurableFiles.Flush(file);
         DurableFiles.FlushDirectory(Path);

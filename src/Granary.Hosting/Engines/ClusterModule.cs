@@ -80,12 +80,14 @@ internal abstract class ClusterModule(ServerContext server) : EngineModule(serve
         var logger = Loggers.CreateLogger<ClusterJoin>();
         var name = await engine.WhenAvailable(engine.ReadClusterName, logger, cancellationToken);
         services.Configure<ClusterOptions>(cluster => (cluster.ClusterId, cluster.ServiceId) = (name, "granary"));
-        SiloIdentity.AddTo(services, await engine.WhenAvailable(() => engine.ReadSiloAddresses(cancellationToken), logger, cancellationToken));
+        SiloIdentity.AddTo(
+            services, await engine.WhenAvailable(() => engine.ReadSiloAddresses(cancellationToken), logger, cancellationToken));
     }
 
     /// <summary>Opens the replica of a seeded store, and applies the log as far as it is committed.</summary>
     protected async Task<ServerStorage> Follow(
-        ResourceStack resources, IClusterEngine engine, PeerTls? tls, DiskReplica disk, CommitLogOptions log, CancellationToken cancellationToken)
+        ResourceStack resources, IClusterEngine engine, PeerTls? tls, DiskReplica disk, CommitLogOptions log,
+        CancellationToken cancellationToken)
     {
         tls?.Engine = engine;
         var replica = disk.OpenReplica(Server.Diagnostics.Meters, cancellationToken);

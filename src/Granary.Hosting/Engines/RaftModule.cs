@@ -18,7 +18,8 @@ internal sealed class RaftModule(ServerContext server) : ClusterModule(server)
     public override Task<string> Failed => _engine?.Failed ?? base.Failed;
 
     // Granary's own grains follow the leader. Those of an application, its Orleans clients or the dashboard move only from a dead silo.
-    private bool FailsOverGrains => Server.ConfigureSilo is not null || Options.ListenOrleansUrl is not null || Options.EnableGrainDashboard;
+    private bool FailsOverGrains =>
+        Server.ConfigureSilo is not null || Options.ListenOrleansUrl is not null || Options.EnableGrainDashboard;
 
     public override async Task<PeerEndpoint?> ReservePeerEndpoint(CancellationToken cancellationToken)
     {

@@ -76,7 +76,8 @@ internal static partial class StartupLog
         [LoggerMessage(8, LogLevel.Debug, "the garbage collector's generation 0 budget is {Bytes} bytes")]
         public static partial void AllocationBudget(ILogger logger, object? bytes);
 
-        [LoggerMessage(5, LogLevel.Warning, "{Url} is not secured by TLS, although a certificate is configured: listen on https:// to use it")]
+        [LoggerMessage(
+            5, LogLevel.Warning, "{Url} is not secured by TLS, although a certificate is configured: listen on https:// to use it")]
         public static partial void Plain(ILogger logger, string url);
 
         [LoggerMessage(7, LogLevel.Warning, "{Advisory}")]

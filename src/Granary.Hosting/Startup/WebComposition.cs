@@ -54,7 +54,7 @@ internal static class WebComposition
         return builder;
     }
 
-    /// <summary>Adds the certificate if a listener needs one. A self-signed one is kept in the data directory, which must be open.</summary>
+    /// <summary>Adds the certificate if a listener needs one. A self-signed one needs the open data directory.</summary>
     public static void AddTls(IServiceCollection services, ServerOptions options, Func<string> directory, ILoggerFactory loggers)
     {
         if (options.AllListenUrls.Any(static url => url.IsSecure))

@@ -38,7 +38,8 @@ internal static partial class Witness
         }
     }
 
-    private static async Task Vote(ServerOptions options, DataDirectory directory, Diagnostics diagnostics, CancellationToken cancellationToken)
+    private static async Task Vote(
+        ServerOptions options, DataDirectory directory, Diagnostics diagnostics, CancellationToken cancellationToken)
     {
         var loggers = diagnostics.Loggers;
         var settings = RaftSettings.ForEngine(options, directory.Raft, PeerTls.Of(options, loggers));

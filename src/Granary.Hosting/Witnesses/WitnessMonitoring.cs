@@ -48,7 +48,8 @@ internal static class WitnessMonitoring
         catch (Exception exception) when (exception is SocketException or IOException)
         {
             await app.DisposeAsync();
-            throw new SettingsException($"cannot listen on {string.Join(", ", options.ListenMetricsUrls)}: {SystemErrors.OfListener(exception)}");
+            throw new SettingsException(
+                $"cannot listen on {string.Join(", ", options.ListenMetricsUrls)}: {SystemErrors.OfListener(exception)}");
         }
     }
 }

@@ -12,7 +12,8 @@ internal sealed class WitnessProbe(RaftEngine engine) : IHealthProbe
         new("replication", IsLiveness: false, _ => new(engine.IsJoined ? null : "the witness is not replicating a leader's log")),
     ];
 
-    public ValueTask<string?> Diagnose(IReadOnlyList<string?> excludedAlarms, bool serializable, CancellationToken cancellationToken) => new(
+    public ValueTask<string?> Diagnose(
+        IReadOnlyList<string?> excludedAlarms, bool serializable, CancellationToken cancellationToken) => new(
         !excludedAlarms.Contains("NOSPACE") && engine.Members.Warnings.FirstOrDefault() is { } warning ? warning
         : !serializable && !engine.HasLeader ? "RAFT NO LEADER"
         : null);

@@ -23,7 +23,8 @@ internal static class MessageChecks
                 { PreVote: { } vote } => IsValid(vote.Last) && IsValid(vote.Committed),
                 { Vote: { } vote } => IsValid(vote.Last),
                 { Base: { } last } => IsValid(last.Last) && last.Last.Term <= request.Term && last.Voters.Count > 0
-                    && last.CalculateSize() < MessageLimits.StateBytes && LogSummary.Parser.ParseFrom(last.Summary).Cluster?.ClusterId == clusterId,
+                    && last.CalculateSize() < MessageLimits.StateBytes
+                    && LogSummary.Parser.ParseFrom(last.Summary).Cluster?.ClusterId == clusterId,
                 { SwapState: { } state } => state.ClusterId == clusterId,
                 _ => true,
             };

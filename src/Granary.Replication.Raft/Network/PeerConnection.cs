@@ -124,7 +124,9 @@ internal sealed class PeerConnection : IDisposable
     private static byte[] PrefaceOf(IPeerSecurity? security) => [.. Preface, security is null ? (byte)0 : (byte)1];
 
     private static IPEndPoint AddressOf(Socket socket) =>
-        (IPEndPoint)socket.RemoteEndPoint! is var remote && remote.Address.IsIPv4MappedToIPv6 ? new IPEndPoint(remote.Address.MapToIPv4(), remote.Port) : remote;
+        (IPEndPoint)socket.RemoteEndPoint! is var remote && remote.Address.IsIPv4MappedToIPv6
+            ? new IPEndPoint(remote.Address.MapToIPv4(), remote.Port)
+            : remote;
 
     private async Task ReceiveHello(CancellationToken cancellationToken)
     {

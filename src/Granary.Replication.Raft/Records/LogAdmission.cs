@@ -34,5 +34,6 @@ internal sealed class LogAdmission(RaftLog log, LeaderNews news, RaftEngineOptio
         log.SizeBytes > MaxBytes && !IsJoining && news.Publication.Last.Term == request.Term && HasNewRecords(request);
 
     private bool HasNewRecords(RaftRequest.Append request) =>
-        request.Entries.Where((entry, i) => EntryPayload.GroupOf(entry) is not null && log.TermAt(request.PreviousIndex + 1 + i) != entry.Term).Any();
+        request.Entries.Where((entry, i) =>
+            EntryPayload.GroupOf(entry) is not null && log.TermAt(request.PreviousIndex + 1 + i) != entry.Term).Any();
 }

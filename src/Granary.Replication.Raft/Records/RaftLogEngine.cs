@@ -141,7 +141,8 @@ internal sealed partial class RaftLogEngine(RaftMember member, Replica replica, 
         }
 
         public IRecordLog OpenLog() =>
-            new RaftRecordLog(seat.Term, member.News, member.Witnesses, replica.State.AppliedIndex, member.Log.MaxPayloadBytes, _lost.Token);
+            new RaftRecordLog(
+                seat.Term, member.News, member.Witnesses, replica.State.AppliedIndex, member.Log.MaxPayloadBytes, _lost.Token);
 
         public void CancelAppendsAfter(TimeSpan time) => _lost.CancelAfter(time);
 

@@ -32,7 +32,8 @@ internal sealed partial class WitnessLogs(TimeSpan lifetime, ILogger logger)
     public long FreeBytes => Current.Min(static report => (long?)report.Log.LimitBytes - report.Log.Bytes) ?? long.MaxValue;
 
     /// <summary>Describes each log that is more than half full.</summary>
-    public IEnumerable<string> Warnings => Current.Where(static one => IsHalfFull(one.Log)).Select(static one => Describe(one.Member, one.Log));
+    public IEnumerable<string> Warnings =>
+        Current.Where(static one => IsHalfFull(one.Log)).Select(static one => Describe(one.Member, one.Log));
 
     public void Record(ulong member, WitnessLog log)
     {

@@ -6,7 +6,7 @@ namespace Granary.Replication.Raft.Snapshots;
 
 /// <summary>Discards from memory the entries that neither this member nor a lagging one needs, and from the journal those that the replica has flushed.</summary>
 /// <remarks>
-/// Entries for a lagging member are kept only up to a limit. It is higher during a snapshot transfer, which would otherwise have to be repeated.
+/// Entries for a lagging member are kept up to a limit. It is higher during a snapshot transfer, which would otherwise repeat.
 /// A witness has no snapshot to offer instead, so it also keeps every entry that too few full voters have; see <see cref="WitnessLogs"/>.
 /// </remarks>
 internal sealed class LogTrimmer(RaftMember member)
@@ -20,7 +20,8 @@ internal sealed class LogTrimmer(RaftMember member)
     private bool _isFlushRequested;
 
     // What a witness keeps by choice, as for a learner, stays well below the size at which it warns.
-    private long UsualLimit => Math.Min(member.Options.LogBytes, member.Options.IsWitness ? member.Options.WitnessLogBytes / 4 : long.MaxValue);
+    private long UsualLimit =>
+        Math.Min(member.Options.LogBytes, member.Options.IsWitness ? member.Options.WitnessLogBytes / 4 : long.MaxValue);
 
     private long Limit => UsualLimit * (member.Sender.IsInUse ? ExtendedLimit : 1);
 

@@ -86,7 +86,8 @@ internal sealed partial class ReplicaFetcher(RaftMember member, SnapshotSpool sp
         }
     }
 
-    private void Load(long current, Action<Action<IStore>> replace, CancellationToken cancellationToken) => spool.Consume((lastRecord, chunks) =>
+    private void Load(
+        long current, Action<Action<IStore>> replace, CancellationToken cancellationToken) => spool.Consume((lastRecord, chunks) =>
     {
         if (lastRecord <= current)
         {

@@ -22,7 +22,8 @@ public sealed record InitialCluster(IReadOnlyList<(string Name, IReadOnlyList<st
             .Select(entry => entry.Split('=', 2, StringSplitOptions.TrimEntries) is [var name, var url] ? (Name: name, Url: normalizeUrl(url)) : throw new FormatException($"\"{entry}\" is not NAME=URL"))
             .ToList();
         var shared = entries.GroupBy(static entry => entry.Url, UrlComparer.Instance)
-            .FirstOrDefault(static same => same.DistinctBy(static entry => entry.Name).Count() > 1 || same.Distinct().Count() < same.Count());
+            .FirstOrDefault(static same =>
+                same.DistinctBy(static entry => entry.Name).Count() > 1 || same.Distinct().Count() < same.Count());
         return shared?.Key is { } duplicate
             ? throw new FormatException($"{duplicate} occurs twice: each member needs its own peer URL")
             : new InitialCluster([.. entries.GroupBy(static entry => entry.Name, static entry => entry.Url).Select(static member => (member.Key, (IReadOnlyList<string>)[.. member]))]);

@@ -31,7 +31,8 @@ public sealed class UrlComparer : IEqualityComparer<string>
 
     public int GetHashCode(string obj) => KeyOf(obj).GetHashCode();
 
-    private static Uri? Parse(string text) => Uri.TryCreate(text, UriKind.Absolute, out var url) && url.Scheme is "http" or "https" ? url : null;
+    private static Uri? Parse(string text) =>
+        Uri.TryCreate(text, UriKind.Absolute, out var url) && url.Scheme is "http" or "https" ? url : null;
 
     private static Key KeyOf(string text) => Parse(text) is not { } url ? new Key("", text, 0)
         : url.Host == "localhost" ? KeyOf(url, IPAddress.Loopback)

@@ -5,7 +5,7 @@ public sealed class StoreContent(long compactedRevision)
 {
     private readonly TaskCompletionSource _replaced = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
-    /// <summary>The compacted revision of the copy that was loaded, or -1. History up to it may be gone, even if it was pinned here.</summary>
+    /// <summary>The compacted revision of the loaded copy, or -1. History up to it may be gone, even if it was pinned here.</summary>
     public long CompactedRevision => compactedRevision;
 
     /// <summary>Completes when other content is visible.</summary>

@@ -122,7 +122,8 @@ public sealed class WitnessTests : RaftTest
     private async Task Responds(string path, HttpStatusCode status)
     {
         using var http = new HttpClient();
-        await Eventually.Holds($"{path} is {status}", async () => (await http.GetAsync(_monitoring + path, Stop)).StatusCode == status, Generous, Stop);
+        await Eventually.Holds(
+            $"{path} is {status}", async () => (await http.GetAsync(_monitoring + path, Stop)).StatusCode == status, Generous, Stop);
     }
 
     private sealed record Members(RaftGroup Group, Server Leader, Server Follower, Server Witness);
