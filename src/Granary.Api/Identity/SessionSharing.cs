@@ -1,3 +1,4 @@
+using System.Collections.Concurrent;
 using Granary.Grains.Identity;
 using Orleans.Runtime;
 
@@ -9,7 +10,12 @@ namespace Granary.Api.Identity;
 /// </summary>
 internal sealed class SessionSharing(IGrainFactory grains, ISiloStatusOracle silos, ILocalSiloDetails silo, ApiOptions options)
 {
+    // The silo of a member that is down stays active. After this many failures in a row, logins do not wait for it until it responds.
+    private const int MaxFailures = 3;
+
     private static readonly TimeSpan WaitTimeout = TimeSpan.FromMilliseconds(500);
+
+    private readonly ConcurrentDictionary<SiloAddress, int> _failures = new();
 
     public async Task Share(Session session)
     {
@@ -18,11 +24,33 @@ internal sealed class SessionSharing(IGrainFactory grains, ISiloStatusOracle sil
             return;
         }
 
+        var awaited = new List<Task>();
+        foreach (var other in silos.GetApproximateSiloStatuses(onlyActive: true).Keys.Where(other => !other.Equals(silo.SiloAddress)))
+        {
+            // A call ends within its timeout, and cannot fail.
+            var sending = Send(other, session);
+            if (_failures.GetValueOrDefault(other) < MaxFailures)
+            {
+                awaited.Add(sending);
+            }
+        }
+
+        await Task.WhenAll(awaited);
+    }
+
+    private async Task Send(SiloAddress other, Session session)
+    {
         using var timeout = new CancellationTokenSource(WaitTimeout);
-        var sending = silos.GetApproximateSiloStatuses(onlyActive: true).Keys
-            .Where(other => !other.Equals(silo.SiloAddress))
-            .Select(other => grains.GetGrain<ISessionGrain>(other.ToParsableString()).Add(session, timeout.Token).AsTask().WaitAsync(timeout.Token))
-            .ToList();
-        await Task.WhenAll(sending).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        var grain = grains.GetGrain<ISessionGrain>(other.ToParsableString());
+        var sending = grain.Add(session, timeout.Token).AsTask().WaitAsync(timeout.Token);
+        await sending.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        if (sending.IsCompletedSuccessfully)
+        {
+            _failures.TryRemove(other, out _);
+        }
+        else
+        {
+            _failures.AddOrUpdate(other, 1, static (_, count) => Math.Min(count + 1, MaxFailures));
+        }
     }
 }

@@ -32,8 +32,9 @@ internal sealed partial class RaftMembershipTable : IMembershipTable
         member.Silo = _silo = silo.SiloAddress.ToParsableString();
         _endpoint = silo.SiloAddress.Endpoint;
 
-        // A member of another release may not learn of changes from the log.
-        options.Value.UseLivenessGossip = member.View.Known.Members.Any(row => row.HasStarted() && row.Release != member.Options.Release);
+        // A member of another release may not learn of changes from the log. Placing an application's grains needs them without delay.
+        options.Value.UseLivenessGossip &= member.Options.FailsOverGrains
+            || member.View.Known.Members.Any(row => row.HasStarted() && row.Release != member.Options.Release);
 
         // Orleans retries each status update of a stopping silo for as long as it would retry a join, and ignores the host's shutdown timeout.
         _stopping.Register(() => options.Value.MaxJoinAttemptTime = TimeSpan.FromMilliseconds(100));
