@@ -6,6 +6,7 @@ using Granary.Replication.Raft.Network;
 using Granary.Replication.Raft.Records;
 using Granary.Replication.Raft.Snapshots;
 using Granary.Replication.Raft.Startup;
+using Granary.Replication.Raft.Wire;
 using Granary.Replication.Roles;
 using Granary.Storage.Replicas;
 using Granary.Storage.Snapshots;
@@ -103,6 +104,18 @@ public sealed class RaftEngine : IClusterEngine, IReplicaSource
         await _member.Registered.WaitAsync(cancellationToken);
         var state = (await _member.State.Read()).Cluster;
         return [.. state.Silos.Select(static silo => silo.Address), .. state.Members.Select(static row => row.Silo)];
+    }
+
+    /// <summary>Completes when any member may host an application's grains or clients, which may never happen.</summary>
+    public async Task WaitForApplication()
+    {
+        var view = _member.View;
+        for (var changed = view.NextChange; view.Known.Members.All(HostsOnlyStore); changed = view.NextChange)
+        {
+            await changed;
+        }
+
+        static bool HostsOnlyStore(MemberRow row) => row.HostsOnlyStore || row.IsWitness || !row.HasStarted();
     }
 
     public void AddMembershipTable(IServiceCollection services)

@@ -175,6 +175,7 @@ internal sealed class RaftMember : IAsyncDisposable
                     ClusterVersion.Require(next.Version);
                     (row.Name, row.DirectoryId, row.IsWitness) = (Options.Name, Identity.DirectoryId, Identity.IsWitness);
                     (row.Release, row.MaxVersion) = (Options.Release, ClusterVersion.Supported);
+                    row.HostsOnlyStore = !Options.FailsOverGrains;
                     next.RaiseVersion();
                     next.RetireSilos(silo => silo.MemberId == Id);
                 });

@@ -28,10 +28,13 @@ public static class GranaryStreamsExtensions
             static (OptionsBuilder<MemoryGrainStorageOptions> store) =>
                 store.Configure<Serializer>(static (options, serializer) => options.GrainStorageSerializer = new OrleansGrainStorageSerializer(serializer)));
         silo.Services.AddSingleton<WatchDemand>();
-        AddProvider(silo, CommitStream.ProviderName, CommitStream.Of, static _ => Task.CompletedTask, StreamPubSubType.ExplicitGrainBasedAndImplicit);
+        AddProvider(silo, CommitStream.ProviderName, CommitStream.Of, WhenGrainsMaySubscribe, StreamPubSubType.ExplicitGrainBasedAndImplicit);
         AddProvider(silo, CommitStream.WatchProviderName, CommitStream.WatchesOf, static services => services.GetRequiredService<WatchDemand>().Begun, StreamPubSubType.ImplicitOnly);
         return silo;
     }
+
+    private static Task WhenGrainsMaySubscribe(IServiceProvider services) =>
+        services.GetService<GrainDemand>()?.Begun ?? Task.CompletedTask;
 
     private static void AddProvider(
         ISiloBuilder silo, string provider, Func<SiloAddress, StreamId> nameStream, Func<IServiceProvider, Task> begins, StreamPubSubType subscriptions) => silo.AddPersistentStreams(

@@ -5,6 +5,7 @@ using Granary.Hosting.Membership;
 using Granary.Hosting.OrleansClients;
 using Granary.Replication.Raft;
 using Granary.Replication.Raft.Startup;
+using Granary.Streams;
 using Orleans.Configuration;
 using Orleans.Runtime;
 
@@ -87,8 +88,11 @@ internal sealed class RaftModule(ServerContext server) : ClusterModule(server)
         return storage with { Location = $"{directory.Path}, member {_engine.MemberId:x} of {_engine.Place}" };
     }
 
-    public override Task AddStorage(IServiceCollection services, ServerStorage storage, CancellationToken cancellationToken) =>
-        base.AddStorage(services.AddSingleton(_engine!.Port), storage, cancellationToken);
+    public override async Task AddStorage(IServiceCollection services, ServerStorage storage, CancellationToken cancellationToken)
+    {
+        await base.AddStorage(services, storage, cancellationToken);
+        services.AddSingleton(_engine!.Port).AddSingleton(new GrainDemand(_engine.WaitForApplication()));
+    }
 
     public override Task<string> FatalFailure(Task<string> siloFailed)
     {

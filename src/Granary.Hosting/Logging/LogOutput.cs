@@ -12,8 +12,11 @@ internal static class LogOutput
         logging.AddFilter("Orleans", level == LogLevel.Debug ? LogLevel.Information : LogLevel.Error);
         logging.AddFilter("Microsoft", level == LogLevel.Debug ? LogLevel.Information : LogLevel.Error);
 
-        // It repeats an error every five seconds while a member is down, which the engine has reported.
-        logging.AddFilter("Orleans.Runtime.GrainCallCancellationManager", level == LogLevel.Debug ? LogLevel.Information : LogLevel.None);
+        // They repeat an error every few seconds while a member is down, which the engine has reported.
+        foreach (var category in (string[])["GrainCallCancellationManager", "GrainDirectory.ClientDirectory"])
+        {
+            logging.AddFilter($"Orleans.Runtime.{category}", level == LogLevel.Debug ? LogLevel.Information : LogLevel.None);
+        }
 
         // The gRPC library logs each client that cancels a stream, with a stack trace.
         logging.AddFilter("Grpc", LogLevel.Critical);
