@@ -2,6 +2,7 @@ using System.Net;
 using System.Net.ServerSentEvents;
 using System.Text;
 using System.Text.Json;
+using Granary.Hosting.Configuration;
 using Granary.Protos;
 using Granary.TestSupport;
 
@@ -20,7 +21,14 @@ public sealed class PlainKeysTests : IAsyncLifetime
 
     public async ValueTask InitializeAsync()
     {
-        _server = await InProcessServer.Start(Stop, options => options with { BcryptCost = 4, MaxRequestBytes = 100_000, CorsOrigins = [Friend], AuditLog = _audit });
+        _server = await InProcessServer.Start(Stop, options => options with
+        {
+            Engine = Engine.Embedded,
+            BcryptCost = 4,
+            MaxRequestBytes = 100_000,
+            CorsOrigins = [Friend],
+            AuditLog = _audit,
+        });
         _http = new HttpClient { BaseAddress = new Uri(_server.Address) };
     }
 
@@ -136,16 +144,42 @@ public sealed class PlainKeysTests : IAsyncLifetime
     {
         await using var earlier = await InProcessServer.Start(Stop);
         using var lost = new StringContent("lost");
-        var old = (await _http.PutAsync($"{earlier.Address}/kv/k", lost, Stop)).Headers.ETag;
-        var current = (await Send("PUT", "k")).Headers.ETag;
+        var old = ContentTag(await _http.PutAsync($"{earlier.Address}/kv/k", lost, Stop));
+        var current = ContentTag(await Send("PUT", "k"));
         Assert.Equal((200, 304), (await Status("GET", "k", $"If-None-Match:{old}"), await Status("GET", "k", $"If-None-Match:{current}")));
         Assert.Equal((412, 412), (await Status("DELETE", "k", $"If-Match:{old}"), await Status("PUT", "k", $"If-None-Match:{current}")));
 
         using var refused = await Send("PUT", "k", $"If-Match:{old}");
-        Assert.Equal((HttpStatusCode.PreconditionFailed, current), (refused.StatusCode, refused.Headers.ETag));
-        Assert.Equal(["2"], refused.Headers.GetValues("Granary-Mod-Revision"));
+        Assert.Equal((HttpStatusCode.PreconditionFailed, current), (refused.StatusCode, ContentTag(refused)));
+        Assert.Equal("\"2\"", refused.Headers.ETag!.Tag);
         var racing = await Task.WhenAll(Enumerable.Range(0, 4).Select(_ => Status("PUT", "k", $"If-Match:{current}")));
         Assert.Equal([204, 412, 412, 412], racing.Order());
+    }
+
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public async Task A_store_that_reuses_revisions_confirms_only_a_content_tag(bool isInMemory)
+    {
+        var engine = isInMemory ? "--engine=memory" : "--engine=embedded";
+        await using var server = await TestSupport.Server.Start(Product.Granary, Stop, engine);
+        var (url, snapshot) = ($"{server.Address}/kv/k", Path.Combine(server.Home, "backup.db"));
+        await Tool.Etcdctl(server, Stop, "snapshot", "save", snapshot);
+        using var lost = await _http.PutAsync(url, new StringContent("lost"), Stop);
+        await server.Stop(Stop);
+        if (!isInMemory)
+        {
+            Directory.Delete(server.DataDirectory, recursive: true);
+            Assert.Equal(0, (await Tool.Granary(Stop, "snapshot", "restore", snapshot, $"--data-dir={server.DataDirectory}")).ExitCode);
+        }
+
+        await server.StartAgain(Stop);
+        using var current = await _http.PutAsync(url, new StringContent("current"), Stop);
+        Assert.Equal(lost.Headers.ETag, current.Headers.ETag);
+        Assert.Equal((200, 200, 304), (await Get(lost.Headers.ETag!.Tag), await Get(ContentTag(lost)), await Get(ContentTag(current))));
+
+        async Task<int> Get(string tag) =>
+            (int)(await _http.SendAsync(new(HttpMethod.Get, url) { Headers = { { "If-None-Match", tag } } }, Stop)).StatusCode;
     }
 
     [Fact]
@@ -221,6 +255,8 @@ public sealed class PlainKeysTests : IAsyncLifetime
         var events = parser.EnumerateAsync(Stop).Take(count).Select(item => $"{item.EventType} {JsonDocument.Parse(item.Data).RootElement.GetProperty("key")} {parser.LastEventId}");
         return string.Join(", ", await events.ToListAsync(Stop));
     }
+
+    private static string ContentTag(HttpResponseMessage response) => response.Headers.GetValues("Granary-Content-Tag").Single();
 
     private async Task<int> Status(string method, string path, params string[] headers)
     {

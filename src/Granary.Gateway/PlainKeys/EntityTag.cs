@@ -8,7 +8,7 @@ namespace Granary.Gateway.PlainKeys;
 /// <summary>Identifies a version of a key by its mod revision and a hash of its value.</summary>
 /// <remarks>
 /// Revisions repeat after a restore or the restart of an in-memory store. The cluster ID would not tell those apart, because it can repeat
-/// too. A client may leave out the hash, and then only the revision is compared.
+/// too. The ETag header has no hash, because programs read it as the mod revision.
 /// </remarks>
 internal readonly record struct EntityTag(long ModRevision, string? Hash = null)
 {

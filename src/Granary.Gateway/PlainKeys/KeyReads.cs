@@ -18,7 +18,7 @@ internal sealed class KeyReads(HttpContext http, KeyRequest request, KeyCalls ca
     // JSON can take six bytes for each byte of a value, and is built in memory.
     private const int PageBytes = 1 << 20;
 
-    public async Task Get()
+    public async Task Get(bool reusesRevisions)
     {
         request.Allow("rev", "prefix", "watch");
         var conditions = new Preconditions(http.Request.Headers, isWrite: false);
@@ -36,7 +36,7 @@ internal sealed class KeyReads(HttpContext http, KeyRequest request, KeyCalls ca
         {
             await KeyResponses.WriteError(http, KeyErrors.PreconditionFailed);
         }
-        else if (conditions.FailsNoneMatch(tag))
+        else if (conditions.FailsNoneMatch(tag, reusesRevisions))
         {
             http.Response.StatusCode = StatusCodes.Status304NotModified;
         }

@@ -14,7 +14,7 @@ namespace Granary.Gateway.PlainKeys;
 internal static class KeyResponses
 {
     public const string RevisionHeader = "Granary-Revision";
-    public const string ModRevisionHeader = "Granary-Mod-Revision";
+    public const string ContentTagHeader = "Granary-Content-Tag";
 
     /// <summary>Sets the headers that keep a browser from running a stored value, and a cache from serving an outdated one.</summary>
     public static void Protect(HttpResponse response)
@@ -31,8 +31,8 @@ internal static class KeyResponses
 
     public static void SetTag(HttpResponse response, EntityTag tag)
     {
-        response.Headers.ETag = tag.ToString();
-        response.Headers[ModRevisionHeader] = tag.ModRevision.ToString(CultureInfo.InvariantCulture);
+        response.Headers.ETag = FormattableString.Invariant($"\"{tag.ModRevision}\"");
+        response.Headers[ContentTagHeader] = tag.ToString();
     }
 
     public static Task Write(HttpContext http, ReadOnlyMemory<byte> body, string type)

@@ -4,6 +4,7 @@ using Granary.Api.Pipeline;
 using Granary.Mvcc.Errors;
 using Granary.Protos;
 using Granary.Storage.Replicas;
+using Granary.Storage.Stores.Memory;
 
 namespace Granary.Gateway.PlainKeys;
 
@@ -65,7 +66,7 @@ internal sealed class PlainKeysEndpoint(RpcMethods methods, RequestPipeline pipe
             "DELETE" => new KeyWrites(http, request, calls).Delete(),
             "GET" when request.Flag("watch") => new KeyReads(http, request, calls).Watch(replica),
             _ when request.Flag("prefix") => new KeyReads(http, request, calls).List(),
-            _ => new KeyReads(http, request, calls).Get(),
+            _ => new KeyReads(http, request, calls).Get(reusesRevisions: replica.State.IsRestored || replica.Store is MemoryStore),
         });
     }
 }

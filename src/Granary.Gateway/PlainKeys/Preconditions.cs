@@ -21,7 +21,9 @@ internal sealed partial class Preconditions(IHeaderDictionary headers, bool isWr
 
     public bool FailsMatch(EntityTag current) => _match.Length > 0 && !_match.Any(tag => tag.Matches(current));
 
-    public bool FailsNoneMatch(EntityTag current) => _noneMatch.Any(tag => tag.Matches(current));
+    /// <summary>Whether the client has the current value. A revision alone does not prove that if revisions are reused.</summary>
+    public bool FailsNoneMatch(EntityTag current, bool reusesRevisions) =>
+        _noneMatch.Any(tag => tag.Matches(current) && (!reusesRevisions || tag.Hash is not null || tag == EntityTag.Any));
 
     /// <summary>The compares of a conditional write; none if it is unconditional.</summary>
     /// <param name="key">The key.</param>

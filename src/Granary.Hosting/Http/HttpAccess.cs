@@ -77,7 +77,7 @@ internal sealed class HttpAccess(ServerOptions options, Func<bool> isAuthOn)
             if (PlainKeysEndpoint.Owns(context.Request.Path.Value!))
             {
                 headers.AccessControlAllowHeaders += ", if-match, if-none-match, last-event-id";
-                headers.AccessControlExposeHeaders = $"etag, {KeyResponses.RevisionHeader}, {KeyResponses.ModRevisionHeader}";
+                headers.AccessControlExposeHeaders = $"etag, {KeyResponses.RevisionHeader}, {KeyResponses.ContentTagHeader}";
             }
         }
 

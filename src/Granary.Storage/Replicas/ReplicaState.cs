@@ -47,9 +47,14 @@ public sealed record ReplicaState(
     /// <summary>This member's peer URLs; null to use the configured ones.</summary>
     public IReadOnlyList<string>? PeerUrls { get; init; }
 
+    /// <summary>Whether the store was restored, so that its source may have used the same revisions for other changes.</summary>
+    public bool IsRestored { get; init; }
+
     internal static ReadOnlySpan<byte> StateKey => "state"u8;
 
     private static ReadOnlySpan<byte> RangesKey => "ranges"u8;
+
+    private static ReadOnlySpan<byte> RestoredKey => "restored"u8;
 
     private static ReadOnlySpan<byte> AlarmsKey => "alarms"u8;
 
@@ -74,7 +79,8 @@ public sealed record ReplicaState(
         var ranges = snapshot.Read(Family.Meta, RangesKey, 0, static (value, _) => RangeMapCodec.ReadStored(value));
         var alarms = snapshot.Read(Family.Meta, AlarmsKey, 0, static (value, _) => AlarmResponse.Parser.ParseFrom(value))?.Alarms.ToArray() ?? [];
         var peerUrls = snapshot.Read(Family.Meta, PeerUrlsKey, 0, static (value, _) => MemberUpdateRequest.Parser.ParseFrom(value));
-        return snapshot.Read(Family.Meta, StateKey, (ranges, alarms), static (value, known) =>
+        var isRestored = snapshot.Read(Family.Meta, RestoredKey, 0, static (value, _) => value.ToArray()) is not null;
+        return snapshot.Read(Family.Meta, StateKey, (ranges, alarms, isRestored), static (value, known) =>
         {
             var reader = new ByteReader(value);
             var format = reader.Byte();
@@ -96,6 +102,7 @@ public sealed record ReplicaState(
             {
                 LeaderId = (ulong)reader.Varint(),
                 Format = format,
+                IsRestored = known.isRestored,
             };
         }) is { } state
             ? state with { Deferred = DeferredDeletion.Load(snapshot), PeerUrls = peerUrls?.PeerURLs, Auth = AuthRecords.Load(snapshot), Limits = StoredLimits.Load(snapshot) }
@@ -133,6 +140,11 @@ public sealed record ReplicaState(
         if (withMembers)
         {
             batch.Put(Family.Meta, AlarmsKey, new AlarmResponse { Alarms = { Alarms } }.ToByteArray());
+            if (IsRestored)
+            {
+                batch.Put(Family.Meta, RestoredKey, [1]);
+            }
+
             if (PeerUrls is not null)
             {
                 batch.Put(Family.Meta, PeerUrlsKey, new MemberUpdateRequest { PeerURLs = { PeerUrls } }.ToByteArray());

@@ -61,7 +61,7 @@ public sealed class SnapshotLoad
         }
 
         var state = Bumped(ReplicaState.Initial with { Revision = revision, CompactedRevision = _source.CompactedRevision, Alarms = alarms, Limits = ReadLimits() }, bump);
-        _filler.Complete(isAuthEnabled, _source.AuthRevision, state);
+        _filler.Complete(isAuthEnabled, _source.AuthRevision, state with { IsRestored = true });
         return new RestoredCounts(state.Revision, state.CompactedRevision, _filler.Records, _filler.Leases, users, roles, isAuthEnabled, alarms.Count, _filler.Gaps);
     }
 
