@@ -69,8 +69,8 @@ internal sealed class CredentialArguments(string server, string prefix = "")
             return (name, included);
         }
 
-        // A health check that only inherits a user's name must not wait for input.
-        if (given is null && Console.IsInputRedirected)
+        // A script that only inherits a user's name must not wait for input.
+        if (given is null)
         {
             return default;
         }

@@ -54,7 +54,7 @@ public sealed record ReplicaState(
 
     private static ReadOnlySpan<byte> RangesKey => "ranges"u8;
 
-    private static ReadOnlySpan<byte> RestoredKey => "restored"u8;
+    internal static ReadOnlySpan<byte> RestoredKey => "restored"u8;
 
     private static ReadOnlySpan<byte> AlarmsKey => "alarms"u8;
 

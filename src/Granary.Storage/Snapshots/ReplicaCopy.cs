@@ -72,6 +72,12 @@ public static class ReplicaCopy
             using var cursor = snapshot.ScanOnce(family);
             for (; cursor.MoveNext(); isEmpty = false)
             {
+                // Earlier releases restore the same snapshot without this entry.
+                if (family == Family.Meta && cursor.Key.SequenceEqual(ReplicaState.RestoredKey))
+                {
+                    continue;
+                }
+
                 entry.Clear();
                 Add(entry, family, cursor);
                 hash.Append(entry.Written);
