@@ -90,7 +90,8 @@ internal sealed partial class Quota(
 
     private long Measure()
     {
-        var size = replica.Store.SizeBytes;
+        // A member that loads a snapshot has two copies for a while. That must not raise the alarm, which would stop the whole cluster.
+        var size = replica.Content.SharesStore ? 0 : replica.Store.SizeBytes;
         Interlocked.Exchange(ref _sizeBytes, size);
         return size;
     }

@@ -119,9 +119,20 @@ public sealed class PhysicalCompaction(Replica replica, int eventsPerStep)
         return done && IsDone;
     }
 
-    /// <summary>Returns the freed space to the file system.</summary>
+    /// <summary>Returns the freed space to the file system, including that of replaced content.</summary>
     /// <exception cref="IOException">Not all of the space could be reclaimed; the data is unchanged.</exception>
-    public void Reclaim() => replica.Reclaim(Family.Events, Family.History);
+    public void Reclaim()
+    {
+        var content = _content;
+        try
+        {
+            replica.Reclaim(content.HasPredecessor ? Enum.GetValues<Family>() : [Family.Events, Family.History]);
+        }
+        finally
+        {
+            content.HasPredecessor = false;
+        }
+    }
 
     private static long ReadDone(Replica replica)
     {

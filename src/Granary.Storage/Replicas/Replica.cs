@@ -200,7 +200,7 @@ public sealed class Replica : IDisposable
         RecentRecords?.Reset(state);
         lock (_publishing)
         {
-            _content = new StoreContent(state.CompactedRevision);
+            _content = new StoreContent(state.CompactedRevision) { HasPredecessor = true };
             Quotas.Reset(state.Limits);
             _views.Replace(state);
             _waiters.OnPublished();

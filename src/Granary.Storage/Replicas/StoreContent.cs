@@ -11,8 +11,14 @@ public sealed class StoreContent(long compactedRevision)
     /// <summary>Completes when other content is visible.</summary>
     public Task Replaced => _replaced.Task;
 
-    /// <summary>Whether the replacement has started. The replica's locks guard it.</summary>
+    /// <summary>Whether the store's size also counts other content, which is being loaded or has been replaced.</summary>
+    public bool SharesStore => IsDiscarded || HasPredecessor;
+
+    /// <summary>Whether the replacement has started. It is set under the replica's locks.</summary>
     internal bool IsDiscarded { get; set; }
+
+    /// <summary>Whether the disk space of the previous content has yet to be reclaimed.</summary>
+    internal bool HasPredecessor { get; set; }
 
     internal void MarkReplaced() => _replaced.SetResult();
 }
