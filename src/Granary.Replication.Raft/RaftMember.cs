@@ -36,7 +36,7 @@ internal sealed class RaftMember : IAsyncDisposable
             PreviousElectionTimeout = TimeSpan.FromMilliseconds(identity.ElectionTimeoutMilliseconds),
         };
         Witnesses = new WitnessLogs(options.Times.RequestTimeout, logger);
-        Admission = new LogAdmission(log, News, options);
+        Admission = new LogAdmission(log, options);
         Client = new PeerClient(_gate, options, Witnesses.Record, logger);
         Transport = new NetworkTransport(Client, News);
         State = new ClusterStateClient(this);

@@ -24,7 +24,7 @@ internal sealed partial class FullDiskTransfer(
         while (!stoppingToken.IsCancellationRequested)
         {
             await Task.Delay(CheckInterval, time, stoppingToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-            since = roles.Leadership.Leader.IsOwn && roles.Log.Shortage is not null ? since ?? time.GetTimestamp() : null;
+            since = roles.IsOwnDiskFull ? since ?? time.GetTimestamp() : null;
             if (since is { } begin && time.GetElapsedTime(begin) > ShortageTimeout && !stoppingToken.IsCancellationRequested)
             {
                 since = null;

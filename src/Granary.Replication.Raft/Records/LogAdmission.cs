@@ -7,11 +7,11 @@ namespace Granary.Replication.Raft.Records;
 /// <remarks>
 /// The leader may need this member for its quorum, so the bound must never hold back an entry without which the log cannot shrink:
 /// <list type="bullet">
-/// <item>A new leader publishes nothing until its first entry is committed, and nothing can be applied until then.</item>
+/// <item>Nothing can be applied until a new leader's first entry is committed, and it serves nothing before its first record.</item>
 /// <item>A starting member applies nothing while it joins, and joining appends cluster states, which may follow records.</item>
 /// </list>
 /// </remarks>
-internal sealed class LogAdmission(RaftLog log, LeaderNews news, RaftEngineOptions options)
+internal sealed class LogAdmission(RaftLog log, RaftEngineOptions options)
 {
     // Twice what the log keeps for other members during a snapshot transfer.
     private const int UnappliedLimit = 8;
@@ -31,7 +31,20 @@ internal sealed class LogAdmission(RaftLog log, LeaderNews news, RaftEngineOptio
         : UnappliedLimit * Math.Max(options.LogBytes, RaftEngineOptions.DefaultLogBytes);
 
     public bool Refuses(RaftRequest.Append request) =>
-        log.SizeBytes > MaxBytes && !IsJoining && news.Publication.Last.Term == request.Term && HasNewRecords(request);
+        log.SizeBytes > MaxBytes && !IsJoining && HasRecordOf(request.Term) && HasNewRecords(request);
+
+    private bool HasRecordOf(long term)
+    {
+        for (var index = log.LastIndex; log.Read(index, index, maxBytes: 0).Entries is [var entry] && entry.Term == term; index--)
+        {
+            if (EntryPayload.GroupOf(entry) is not null)
+            {
+                return true;
+            }
+        }
+
+        return false;
+    }
 
     private bool HasNewRecords(RaftRequest.Append request) =>
         request.Entries.Where((entry, i) =>

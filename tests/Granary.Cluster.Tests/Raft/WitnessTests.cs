@@ -71,7 +71,14 @@ public sealed class WitnessTests : RaftTest
         Assert.NotNull(await Get(leader, "large111"));
         Assert.Equal(term, (await StatusOf(leader)).RaftTerm);
 
+        // A new leader can still start its term.
+        await leader.Kill(Stop);
+        leader.Program = null;
+        await leader.StartAgain(Stop);
+        Assert.NotNull(await Read(leader, "large111"));
+
         await lagging.StartAgain(Stop);
+        await Eventually.Holds("the warning has ended", async () => (await StatusOf(leader)).Errors.Count == 0, Generous, Stop);
         await AssertEqualReplicas(leader, lagging);
     }
 
