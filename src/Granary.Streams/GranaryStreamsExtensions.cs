@@ -28,7 +28,8 @@ public static class GranaryStreamsExtensions
             static (OptionsBuilder<MemoryGrainStorageOptions> store) =>
                 store.Configure<Serializer>(static (options, serializer) => options.GrainStorageSerializer = new OrleansGrainStorageSerializer(serializer)));
         silo.Services.AddSingleton<WatchDemand>();
-        AddProvider(silo, CommitStream.ProviderName, CommitStream.Of, WhenGrainsMaySubscribe, StreamPubSubType.ExplicitGrainBasedAndImplicit);
+        AddProvider(
+            silo, CommitStream.ProviderName, CommitStream.Of, WhenGrainsMaySubscribe, StreamPubSubType.ExplicitGrainBasedAndImplicit);
         AddProvider(silo, CommitStream.WatchProviderName, CommitStream.WatchesOf, static services => services.GetRequiredService<WatchDemand>().Begun, StreamPubSubType.ImplicitOnly);
         return silo;
     }

@@ -55,7 +55,9 @@ internal sealed class S3Upload(S3Connection s3, string key, byte[] buffer, Cance
         UploadPart();
         var complete = new CompleteMultipartUploadRequest { BucketName = s3.Bucket, Key = key, UploadId = _uploadId, PartETags = _parts };
         s3.Call(
-            client => client.CompleteMultipartUploadAsync(complete, cancellationToken), AwsHttpClients.CompletionTimeout, cancellationToken);
+            client => client.CompleteMultipartUploadAsync(complete, cancellationToken),
+            AwsHttpClients.CompletionTimeout,
+            cancellationToken);
         _uploadId = null;
     }
 
