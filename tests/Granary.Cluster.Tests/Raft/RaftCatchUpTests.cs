@@ -88,10 +88,17 @@ public sealed class RaftCatchUpTests : RaftTest
         await WriteMebibytes(leader, "new", 20);
         group.PeerWireOf(lagging).Set(TcpProxy.Wire.Whole);
 
-        await Logs(lagging, "Loaded the snapshot");
-        await Write(lagging, "a");
+        await Eventually.Holds("the snapshot is loaded", WriteUnlessLoaded, 2 * Generous, Stop);
         await Eventually.Holds("its space is reclaimed", async () => (await StatusOf(lagging)).DbSize < 60 << 20, Generous, Stop);
         await Write(lagging, "b");
+        Assert.DoesNotContain("quota", lagging.Log, StringComparison.OrdinalIgnoreCase);
+
+        // The quota is checked when a write arrives, although the write then waits for the load.
+        async Task<bool> WriteUnlessLoaded()
+        {
+            _ = await Record.ExceptionAsync(() => Put(lagging, "a", "", deadline: TimeSpan.FromMilliseconds(50)));
+            return lagging.Log.Contains("Loaded the snapshot", StringComparison.Ordinal);
+        }
     }
 
     [Fact]
