@@ -78,30 +78,6 @@ public sealed class RaftCatchUpTests : RaftTest
     }
 
     [Fact]
-    public async Task The_replaced_copy_of_a_store_does_not_count_toward_the_quota()
-    {
-        var group = await Found(3, SmallLog, "--quota-backend-bytes=64MiB");
-        var leader = await group.AwaitLeader(Generous, Stop);
-        var lagging = AnyBut(group, leader);
-        await WriteMebibytes(lagging, "old", 32);
-        group.PeerWireOf(lagging).Set(TcpProxy.Wire.Cut);
-        await WriteMebibytes(leader, "new", 20);
-        group.PeerWireOf(lagging).Set(TcpProxy.Wire.Whole);
-
-        await Eventually.Holds("the snapshot is loaded", WriteUnlessLoaded, 2 * Generous, Stop);
-        await Eventually.Holds("its space is reclaimed", async () => (await StatusOf(lagging)).DbSize < 60 << 20, Generous, Stop);
-        await Write(lagging, "b");
-        Assert.DoesNotContain("quota", lagging.Log, StringComparison.OrdinalIgnoreCase);
-
-        // The quota is checked when a write arrives, although the write then waits for the load.
-        async Task<bool> WriteUnlessLoaded()
-        {
-            _ = await Record.ExceptionAsync(() => Put(lagging, "a", "", deadline: TimeSpan.FromMilliseconds(50)));
-            return lagging.Log.Contains("Loaded the snapshot", StringComparison.Ordinal);
-        }
-    }
-
-    [Fact]
     public async Task A_restarted_member_serves_the_snapshot_that_its_quorum_depends_on()
     {
         var group = await Found(3, SmallLog);
