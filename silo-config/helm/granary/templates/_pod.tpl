@@ -74,7 +74,7 @@ spec:
         {{- toYaml .Values.startupProbe | nindent 8 }}
       livenessProbe:
         {{- if eq .Values.engine "raft" }}
-        # The other ports are closed while a member loads a snapshot.
+        # The other ports are closed while a member restarts within its process.
         tcpSocket: { port: peer }
         {{- else }}
         httpGet: { path: /livez, port: metrics }
