@@ -67,7 +67,7 @@ internal static class ProcessLimits
     }
 
     /// <summary>Writes a line to standard error, in the form that the arguments or the environment want the log to have.</summary>
-    public static void Say(string shortage, string[] args)
+    public static void Report(string shortage, string[] args)
     {
         var isJson = Environment.GetEnvironmentVariable("ETCD_LOG_FORMAT") == "json";
         for (var i = 0; i < args.Length; i++)

@@ -41,7 +41,7 @@ internal sealed class PeerRequests(RaftMember member, RaftNode node)
         var isFromLeader = request is RaftRequest.Append or RaftRequest.Snapshot or RaftRequest.Resigned && request.Term >= member.Log.Term;
         if (isFromLeader)
         {
-            member.News.Heard(request.From, request.Term, hasResigned: request is RaftRequest.Resigned);
+            member.News.RecordRequest(request.From, request.Term, hasResigned: request is RaftRequest.Resigned);
             member.OnHeartbeat?.Invoke(request.Term);
         }
 

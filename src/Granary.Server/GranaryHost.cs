@@ -62,7 +62,7 @@ public sealed class GranaryHost : IAsyncDisposable
         ArgumentNullException.ThrowIfNull(configureSilo);
         if (ProcessLimits.Shortage() is { } shortage)
         {
-            ProcessLimits.Say(shortage, args);
+            ProcessLimits.Report(shortage, args);
             return Task.FromResult(1);
         }
 

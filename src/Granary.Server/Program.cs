@@ -6,7 +6,7 @@ using Granary.Storage.Stores.Rocks;
 
 if (ProcessLimits.Shortage() is { } shortage)
 {
-    ProcessLimits.Say(shortage, args);
+    ProcessLimits.Report(shortage, args);
     return 1;
 }
 

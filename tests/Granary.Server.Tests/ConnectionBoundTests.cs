@@ -67,7 +67,7 @@ public sealed class ConnectionBoundTests
         await serving[0];
         Assert.Equal([true, false, false, false], connections[..4].Select(static connection => connection.ConnectionClosed.IsCancellationRequested));
 
-        ConnectionBound.Known(connections[1]);
+        ConnectionBound.MarkEstablished(connections[1]);
         serving.Add(bound.Serve(connections[4], Open));
         Assert.DoesNotContain(connections[1..], static connection => connection.ConnectionClosed.IsCancellationRequested);
         Assert.Equal((4, 1), (bound.Open, bound.Refused));

@@ -34,7 +34,7 @@ internal sealed partial class DiskSpace(string directory, IStore store, TimeProv
             _space = space;
             if (space != before)
             {
-                Tell(space);
+                LogChange(space);
             }
         }
 
@@ -56,7 +56,7 @@ internal sealed partial class DiskSpace(string directory, IStore store, TimeProv
         return spare < 0 ? DiskCapacity.Compactions : CanRewrite(spare) ? DiskCapacity.Writes : DiskCapacity.Deletions;
     }
 
-    private void Tell(DiskCapacity space)
+    private void LogChange(DiskCapacity space)
     {
         if (space.Shortage() is { } shortage)
         {

@@ -37,8 +37,8 @@ internal sealed class ConnectionBound(int max, int maxSilent)
     public async Task Serve(ConnectionContext connection, ConnectionDelegate next)
     {
         var silent = new LinkedListNode<ConnectionContext>(connection);
-        var place = new Place(this, silent);
-        connection.Features.Set(place);
+        var slot = new Slot(this, silent);
+        connection.Features.Set(slot);
         ConnectionContext? tooMany = null;
         lock (_lock)
         {
@@ -65,18 +65,18 @@ internal sealed class ConnectionBound(int max, int maxSilent)
         }
         finally
         {
-            place.Leave();
+            slot.Leave();
         }
     }
 
     /// <summary>Marks a connection as established, because its client has sent data.</summary>
-    public static void Known(ConnectionContext connection) => connection.Features.Get<Place>()!.Know();
+    public static void MarkEstablished(ConnectionContext connection) => connection.Features.Get<Slot>()!.MarkEstablished();
 
-    private sealed class Place(ConnectionBound bound, LinkedListNode<ConnectionContext> silent)
+    private sealed class Slot(ConnectionBound bound, LinkedListNode<ConnectionContext> silent)
     {
         private bool _isKnown;
 
-        public void Know()
+        public void MarkEstablished()
         {
             lock (bound._lock)
             {

@@ -24,8 +24,8 @@ internal static class Listeners
     // The read buffer of a connection. All requests in it are started before any is served, and each byte may expand to 4 KiB of headers.
     private const int ReadAtOnce = 16 << 10;
 
-    private const int AskedAfterSeconds = 15;
-    private const int AskedTimes = 9;
+    private const int KeepAliveSeconds = 15;
+    private const int KeepAliveProbes = 9;
 
     // Monitoring has its own small limit, so that it can connect even when the client limit is reached.
     private const int MaxMonitoring = 64;
@@ -89,9 +89,9 @@ internal static class Listeners
         {
             // Accepted connections inherit these options.
             socket.SetSocketOption(SocketOptionLevel.Socket, SocketOptionName.KeepAlive, true);
-            socket.SetSocketOption(SocketOptionLevel.Tcp, SocketOptionName.TcpKeepAliveTime, AskedAfterSeconds);
-            socket.SetSocketOption(SocketOptionLevel.Tcp, SocketOptionName.TcpKeepAliveInterval, AskedAfterSeconds);
-            socket.SetSocketOption(SocketOptionLevel.Tcp, SocketOptionName.TcpKeepAliveRetryCount, AskedTimes);
+            socket.SetSocketOption(SocketOptionLevel.Tcp, SocketOptionName.TcpKeepAliveTime, KeepAliveSeconds);
+            socket.SetSocketOption(SocketOptionLevel.Tcp, SocketOptionName.TcpKeepAliveInterval, KeepAliveSeconds);
+            socket.SetSocketOption(SocketOptionLevel.Tcp, SocketOptionName.TcpKeepAliveRetryCount, KeepAliveProbes);
         }
 
         return socket;

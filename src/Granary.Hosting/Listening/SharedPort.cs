@@ -44,7 +44,7 @@ internal static class SharedPort
                 return;
             }
 
-            ConnectionBound.Known(connection);
+            ConnectionBound.MarkEstablished(connection);
             if (isHttp2)
             {
                 connection.Features.Set<ITlsApplicationProtocolFeature>(ChosenHttp2.Instance);

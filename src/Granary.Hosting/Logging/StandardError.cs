@@ -12,7 +12,7 @@ internal sealed partial class StandardError(LogFormat format)
 {
     private const int Descriptor = 2;
 
-    public void Tell(string text) => Write($"granary: {text}", logger => Log.Told(logger, text));
+    public void Report(string text) => Write($"granary: {text}", logger => Log.Reported(logger, text));
 
     public void Warn(string text) => Write($"granary: warning: {text}", logger => Log.Warned(logger, text));
 
@@ -64,7 +64,7 @@ internal sealed partial class StandardError(LogFormat format)
     private static partial class Log
     {
         [LoggerMessage(10, LogLevel.Information, "{Text}")]
-        public static partial void Told(ILogger logger, string text);
+        public static partial void Reported(ILogger logger, string text);
 
         [LoggerMessage(11, LogLevel.Warning, "{Text}")]
         public static partial void Warned(ILogger logger, string text);

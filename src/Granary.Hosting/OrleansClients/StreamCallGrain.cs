@@ -34,7 +34,7 @@ internal sealed class StreamCallGrain(InClusterAdapter adapter, IHostApplication
 
     public async Task<StoreResponse> Open(StoreRequest request, Delivery delivery, CancellationToken cancellationToken)
     {
-        if (GatewayCalls.Rejection(delivery, lifetime) is { } rejection)
+        if (OrleansCalls.Rejection(delivery, lifetime) is { } rejection)
         {
             return End(rejection);
         }
@@ -53,7 +53,7 @@ internal sealed class StreamCallGrain(InClusterAdapter adapter, IHostApplication
     }
 
     public Task<StoreResponse> Read(Delivery delivery, CancellationToken cancellationToken) =>
-        GatewayCalls.Rejection(delivery, lifetime) is { } rejection ? Task.FromResult(End(rejection)) : NextBatch(cancellationToken);
+        OrleansCalls.Rejection(delivery, lifetime) is { } rejection ? Task.FromResult(End(rejection)) : NextBatch(cancellationToken);
 
     public Task Close()
     {

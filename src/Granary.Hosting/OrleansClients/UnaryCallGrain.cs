@@ -18,7 +18,9 @@ internal sealed class UnaryCallGrain(InClusterAdapter adapter, IOptions<SiloMess
 {
     // Outside the grain's turns, so that calls run in parallel.
     public Task<StoreResponse> Call(StoreRequest request, TimeSpan timeout, Delivery delivery, CancellationToken cancellationToken) =>
-        GatewayCalls.Rejection(delivery, lifetime) is { } rejection ? Task.FromResult(rejection) : Task.Run(() => Serve(request, timeout, cancellationToken), CancellationToken.None);
+        OrleansCalls.Rejection(delivery, lifetime) is { } rejection
+            ? Task.FromResult(rejection)
+            : Task.Run(() => Serve(request, timeout, cancellationToken), CancellationToken.None);
 
     private async Task<StoreResponse> Serve(StoreRequest request, TimeSpan timeout, CancellationToken cancellationToken)
     {

@@ -49,7 +49,7 @@ internal sealed partial class ServerTls
         {
             try
             {
-                Look();
+                ReloadIfChanged();
             }
             finally
             {
@@ -79,7 +79,7 @@ internal sealed partial class ServerTls
         return options;
     }
 
-    private void Look()
+    private void ReloadIfChanged()
     {
         Interlocked.Exchange(ref _lookedAt, _time.GetTimestamp());
         var stamp = Stamp();

@@ -39,7 +39,7 @@ internal sealed partial class GranaryStreamSubscription : IDisposable
         _logger = grain.GrainContext.ActivationServices.GetRequiredService<ILogger<GranaryStream>>();
         var age = grain.GrainContext.ActivationServices.GetRequiredService<IOptions<GrainCollectionOptions>>().Value.CollectionAge / 3;
         _quiet = age < LongestQuiet ? age : LongestQuiet;
-        _timer = grain.RegisterGrainTimer(Tell, new GrainTimerCreationOptions(_quiet, _quiet) { KeepAlive = true });
+        _timer = grain.RegisterGrainTimer(Deliver, new GrainTimerCreationOptions(_quiet, _quiet) { KeepAlive = true });
         _ = Read(watch);
         _ = EndWith(grain.GrainContext);
     }
@@ -92,7 +92,7 @@ internal sealed partial class GranaryStreamSubscription : IDisposable
         return _told.Task.WaitAsync(_ending.Token);
     }
 
-    private async Task Tell(CancellationToken cancellationToken)
+    private async Task Deliver(CancellationToken cancellationToken)
     {
         // The callback may already have been queued when the subscription was disposed of.
         if (_ending.IsCancellationRequested || _tell is not { } tell)

@@ -57,7 +57,7 @@ internal sealed class LeaderNews(RaftLog log) : IDisposable
         _published.Notify();
     }
 
-    public void Heard(ulong leader, long term, bool hasResigned)
+    public void RecordRequest(ulong leader, long term, bool hasResigned)
     {
         lock (_gate)
         {

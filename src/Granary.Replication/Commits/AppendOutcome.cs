@@ -7,5 +7,5 @@ public enum AppendOutcome
     Committed,
 
     /// <summary>The batch conflicts: state that it depends on has changed. None of it is in the log, and it must be re-evaluated.</summary>
-    Refused,
+    Conflict,
 }

@@ -144,12 +144,13 @@ public sealed partial class CommitLog : ICommitLog, IDisposable
     private bool IsLost => _records.Lost.IsCancellationRequested && _failure is null;
 
     // How long the log's thread waits when there is nothing to write.
-    private TimeSpan WaitTimeout() => CanApplyDeferred || IsLost ? TimeSpan.Zero : _space.IsSought ? ShortageCheckInterval : Timeout.InfiniteTimeSpan;
+    private TimeSpan WaitTimeout() =>
+        CanApplyDeferred || IsLost ? TimeSpan.Zero : _space.NeedsPolling ? ShortageCheckInterval : Timeout.InfiniteTimeSpan;
 
     private void Run()
     {
         var group = new List<PendingRecord>();
-        var looked = Stopwatch.GetTimestamp();
+        var polled = Stopwatch.GetTimestamp();
         while (_waiting.Take(ref group, WaitTimeout))
         {
             try
@@ -173,15 +174,15 @@ public sealed partial class CommitLog : ICommitLog, IDisposable
                     _replicaFlush.Note(1);
                 }
 
-                if (_space.IsSought && Stopwatch.GetElapsedTime(looked) >= ShortageCheckInterval)
+                if (_space.NeedsPolling && Stopwatch.GetElapsedTime(polled) >= ShortageCheckInterval)
                 {
-                    looked = Stopwatch.GetTimestamp();
-                    _space.Look();
+                    polled = Stopwatch.GetTimestamp();
+                    _space.Poll();
                 }
             }
             catch (Exception exception)
             {
-                FailForGood(group, exception);
+                FailPermanently(group, exception);
             }
 
             _metrics.Pending.Add(-group.Count);
@@ -196,13 +197,13 @@ public sealed partial class CommitLog : ICommitLog, IDisposable
     /// <returns>Whether to retry.</returns>
     private bool WaitForSpace(StoreFullException exception)
     {
-        _space.Lacks(exception);
+        _space.RecordShortage(exception);
         var goesOn = _waiting.WaitFor(FullStoreRetryInterval);
         _waiting.Refuse(goesOn ? EtcdError.NoSpace : EtcdError.Stopped);
         return goesOn;
     }
 
-    private void FailForGood(List<PendingRecord> group, Exception exception)
+    private void FailPermanently(List<PendingRecord> group, Exception exception)
     {
         _failure = exception.Message;
         _waiting.Close();

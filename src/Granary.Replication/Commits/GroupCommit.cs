@@ -62,7 +62,7 @@ internal sealed partial class GroupCommit
         _metrics.Flush.Record(Stopwatch.GetElapsedTime(start, flushed).TotalSeconds);
         _metrics.GroupCommits.Record(commits);
         _metrics.Bytes.Add(bytes);
-        _space.Suffices();
+        _space.ClearShortage();
 
         Apply(group, span);
         _metrics.Apply.Record(Stopwatch.GetElapsedTime(flushed).TotalSeconds);
@@ -140,7 +140,7 @@ internal sealed partial class GroupCommit
                 }
                 catch (LogFullException exception)
                 {
-                    _space.Lacks(exception);
+                    _space.RecordShortage(exception);
                     pending.Fail(new EtcdException(EtcdError.NoSpace));
                     continue;
                 }

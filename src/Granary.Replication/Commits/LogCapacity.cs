@@ -24,10 +24,10 @@ internal sealed partial class LogCapacity(IRecordLog records, ReplicaFlush repli
     public string? Shortage => _shortage ?? Disk.Shortage();
 
     /// <summary>Whether disk space must be polled.</summary>
-    public bool IsSought => _shortage is not null || replicaFlush.HasFailed || Disk != DiskCapacity.Writes;
+    public bool NeedsPolling => _shortage is not null || replicaFlush.HasFailed || Disk != DiskCapacity.Writes;
 
     /// <summary>Records that a write failed for lack of space.</summary>
-    public void Lacks(Exception exception)
+    public void RecordShortage(Exception exception)
     {
         if (_shortage is null)
         {
@@ -38,16 +38,16 @@ internal sealed partial class LogCapacity(IRecordLog records, ReplicaFlush repli
     }
 
     /// <summary>Clears the shortage, as after a successful write.</summary>
-    public void Suffices() => _shortage = null;
+    public void ClearShortage() => _shortage = null;
 
     /// <summary>Checks whether space has become available.</summary>
-    public void Look()
+    public void Poll()
     {
         // Flushed data needs no reserved space, and the flush releases log segments.
         replicaFlush.Begin();
         if (records.HasSpaceFor(TypicalRecordBytes))
         {
-            Suffices();
+            ClearShortage();
         }
     }
 

@@ -114,7 +114,7 @@ internal sealed class Sequencer(ReplicaState state, QuotaCounters quotas)
                     || !_leases.Hold(batch.Evaluation.Leases, batch.EvaluatedAt)
                     || batch.Evaluation.Quotas?.Fits(UsageOf) is false)
                 {
-                    waiting.Completion.TrySetResult(AppendOutcome.Refused);
+                    waiting.Completion.TrySetResult(AppendOutcome.Conflict);
                     return null;
                 }
 

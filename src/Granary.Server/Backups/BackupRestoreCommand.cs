@@ -57,7 +57,7 @@ internal static class BackupRestoreCommand
 
         cancellationToken.ThrowIfCancellationRequested();
         made.Complete();
-        Restore.Tell(result.Counts, path + serving);
+        Restore.Report(result.Counts, path + serving);
     }
 
     private static async Task ToFile(Func<BackupRestore> prepare, string path, CancellationToken cancellationToken)

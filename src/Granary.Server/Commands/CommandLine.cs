@@ -33,7 +33,7 @@ internal static class CommandLine
             var command = parsed.CommandResult.Command;
             var standardError = command is RootCommand or { Name: ServeCommand.Name } ? ServeCommand.StandardErrorOf(parsed) : new StandardError(LogFormat.Text);
             standardError.Fail(error);
-            standardError.Tell($"run \"{PathOf(command)} --help\" for usage");
+            standardError.Report($"run \"{PathOf(command)} --help\" for usage");
             return UsageErrors.ExitCode;
         }
 

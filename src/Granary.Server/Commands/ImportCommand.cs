@@ -70,7 +70,7 @@ internal static class ImportCommand
         var restored = await ConsoleProgress.Run(progress => Task.Run(() => import.Run(progress, cancellationToken), cancellationToken));
         cancellationToken.ThrowIfCancellationRequested();
         made.Complete();
-        Restore.Tell(restored, directory);
+        Restore.Report(restored, directory);
         return 0;
     }
 }

@@ -50,7 +50,7 @@ internal sealed record Restore(string File, bool SkipHashCheck, bool AuthDisable
     public static RocksStoreOptions StoreOptions(string path) => new() { Directory = path, MemtableBytes = MemtableBytes };
 
     /// <summary>Reports the result on standard error.</summary>
-    public static void Tell(RestoredCounts restored, string directory)
+    public static void Report(RestoredCounts restored, string directory)
     {
         var compacted = restored.CompactedRevision < 0 ? "never compacted" : $"compacted to {restored.CompactedRevision}";
         Console.Error.WriteLine(

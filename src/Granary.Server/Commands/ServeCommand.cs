@@ -94,7 +94,7 @@ internal static class ServeCommand
         }
         catch (OperationCanceledException) when (cancellationToken.IsCancellationRequested)
         {
-            standardError.Tell("stopped by a signal before it was ready to serve");
+            standardError.Report("stopped by a signal before it was ready to serve");
             return 0;
         }
         catch (Exception exception)

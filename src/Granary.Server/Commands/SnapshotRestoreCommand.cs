@@ -24,7 +24,7 @@ internal static class SnapshotRestoreCommand
             var restored = await ConsoleProgress.Run(progress => Task.Run(() => restore.Into(made.Unfinished, progress, cancellationToken), cancellationToken));
             cancellationToken.ThrowIfCancellationRequested();
             made.Complete();
-            Restore.Tell(restored, target + serving);
+            Restore.Report(restored, target + serving);
             return 0;
         }, cancellationToken));
         return command;

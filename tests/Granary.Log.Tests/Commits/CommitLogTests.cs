@@ -132,7 +132,7 @@ public sealed class CommitLogTests : IDisposable
         Assert.True(relying.Evaluation.ReliesOnFirstRevision);
         await log.Append(Puts(1, prefix: "other"));
 
-        Assert.Equal(AppendOutcome.Refused, await log.Append(relying));
+        Assert.Equal(AppendOutcome.Conflict, await log.Append(relying));
         Assert.Equal(2, _replica.State.Revision);
     }
 
@@ -141,7 +141,7 @@ public sealed class CommitLogTests : IDisposable
     {
         using var log = Open(new FaultyFiles((_, _) => false));
         await log.Administer(new RangeChangeRecord(new RangeChange(ByteString.CopyFromUtf8("m"), IsSplit: true, IsAutomatic: false)), Caller.Server);
-        Assert.Equal(AppendOutcome.Refused, await log.Append(Puts(1)));
+        Assert.Equal(AppendOutcome.Conflict, await log.Append(Puts(1)));
         var fenced = await Assert.ThrowsAsync<EtcdException>(() => log.Append(Puts(1) with { Term = log.Term - 1 }));
         Assert.Equal(EtcdError.LeaderChanged, fenced.Error);
         Assert.Equal(1, _replica.State.Revision);
@@ -329,7 +329,7 @@ public sealed class CommitLogTests : IDisposable
         await log.Append(Puts(1));
         var before = Puts(1, prefix: "before");
         await log.ChangeAuth(auth => AuthRules.Evaluate(auth, Caller.Anonymous, new AuthRoleAddRequest { Name = "r" }, ByteString.Empty));
-        Assert.Equal(AppendOutcome.Refused, await log.Append(before));
+        Assert.Equal(AppendOutcome.Conflict, await log.Append(before));
         Assert.Equal(AppendOutcome.Committed, await log.Append(Puts(1, prefix: "before")));
     }
 
