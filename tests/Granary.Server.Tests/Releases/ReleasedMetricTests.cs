@@ -25,7 +25,7 @@ public sealed partial class ReleasedMetricTests(EmbeddedServerFixture fixture)
     public async Task The_embedded_engine_exports_every_metric()
     {
         await RunWorkload(fixture.Server);
-        await AssertExported(fixture.Server);
+        await AssertExported(fixture.Server, Released);
     }
 
     [Fact]
@@ -37,18 +37,21 @@ public sealed partial class ReleasedMetricTests(EmbeddedServerFixture fixture)
         await using var server = EmbeddedServerFixture.CreateServer("--engine=postgres", $"--postgres={database.ConnectionString()}", "--election-timeout=10000");
         await server.StartAgain(Stop);
         await RunWorkload(server);
-        await AssertExported(server);
+        await AssertExported(server, Released);
     }
 
-    [Fact]
-    public async Task A_Raft_leader_with_an_alarm_exports_every_metric()
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task A_Raft_leader_with_an_alarm_exports_every_metric(bool hostsOtherGrains)
     {
-        await using var group = await RaftGroup.Start(Product.Granary, 2, Stop, "--metrics=extensive", "--election-timeout=10000");
+        string[] flags = ["--metrics=extensive", "--election-timeout=10000", $"--enable-grain-dashboard={hostsOtherGrains}"];
+        await using var group = await RaftGroup.Start(Product.Granary, 2, Stop, flags);
         var leader = await group.AwaitLeader(Deadline, Stop);
         await RunWorkload(leader);
         var alarm = new AlarmRequest { Action = AlarmRequest.Types.AlarmAction.Activate, Alarm = AlarmType.Nospace, MemberID = 1 };
         await new Maintenance.MaintenanceClient(leader.Channel).AlarmAsync(alarm, cancellationToken: Stop);
-        await AssertExported(leader, "raft", "alarm");
+        await AssertExported(leader, hostsOtherGrains ? Released : Released.Where(IsIndependentOfGrainStream), "raft", "alarm");
     }
 
     [Fact]
@@ -107,7 +110,10 @@ public sealed partial class ReleasedMetricTests(EmbeddedServerFixture fixture)
         }
     }
 
-    private static async Task AssertExported(ServerProcess server, params string[] conditions)
+    // Orleans exports these after the stream for grains has registered, which a Raft cluster without other grains never starts.
+    private static bool IsIndependentOfGrainStream(ReleasedMetric metric) => !GrainStreamMetric().IsMatch(metric.Name);
+
+    private static async Task AssertExported(ServerProcess server, IEnumerable<ReleasedMetric> expected, params string[] conditions)
     {
         // Some measurements are recorded after the response, and the exporter caches its page.
         List<ReleasedMetric> missing = [];
@@ -123,7 +129,7 @@ public sealed partial class ReleasedMetricTests(EmbeddedServerFixture fixture)
         async Task<bool> NoneIsMissing()
         {
             var exported = Parse(await PlainHttp.Get($"{server.Address}/metrics", Stop));
-            missing = [.. Released.Where(metric => exported.TryGetValue(metric.Name, out var found)
+            missing = [.. expected.Where(metric => exported.TryGetValue(metric.Name, out var found)
                 ? found.Type != metric.Type || !found.Labels.IsSupersetOf(metric.Labels)
                 : metric.When == "always" || conditions.Contains(metric.When))];
             return missing.Count == 0;
@@ -153,6 +159,9 @@ public sealed partial class ReleasedMetricTests(EmbeddedServerFixture fixture)
 
     [GeneratedRegex("""[{,](?<name>\w+)="(?:[^"\\]|\\.)*["]""")]
     private static partial Regex Label();
+
+    [GeneratedRegex("^orleans_(directory_lookups_(full|local)|directory_registrations_single_act|storage|streams_pubsub)_")]
+    private static partial Regex GrainStreamMetric();
 
     private sealed record ReleasedMetric(string When, string Name, string Type, string[] Labels)
     {
