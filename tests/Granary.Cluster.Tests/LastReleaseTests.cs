@@ -9,7 +9,7 @@ namespace Granary.Cluster.Tests;
 /// A cluster of the last release is upgraded one member at a time. The old members run a build of that release's commit, because two
 /// builds of today's source would agree on a changed wire format.
 /// </summary>
-[Trait(Tier.Name, Tier.Native)]
+[Trait(Tier.Name, Tier.Full)]
 public sealed class LastReleaseTests : RaftTest
 {
     private const string SmallLog = "--raft-log-bytes=4MiB";
