@@ -45,12 +45,7 @@ internal sealed class RaftModule(ServerContext server) : ClusterModule(server)
         silo.Services.AddOptions<LoggerFilterOptions>().Configure<QuietSiloStop>(static (filters, quiet) => quiet.AddTo(filters));
         silo.Services.AddSingleton(new QuietSiloStop(Options.LogLevel));
 
-        // An embedding application's ConfigureEndpoints opens no port.
-        SiloListeners.Replace<SharedSiloPort>(silo.Services, isGateway: false);
-        if (gateway is null)
-        {
-            SiloListeners.Replace<NoSiloPort>(silo.Services, isGateway: true);
-        }
+        SiloListeners.Replace<SharedSiloPort>(silo.Services, keepsGateway: gateway is not null);
     }
 
     public override async Task<ServerStorage> OpenStorage(ResourceStack resources, CancellationToken cancellationToken)

@@ -25,12 +25,7 @@ internal abstract class SingleServerModule(ServerContext server, bool canGrow) :
             endpoint.GatewayPort = 0;
         });
 
-        // An embedding application's ConfigureEndpoints opens no port.
-        SiloListeners.Replace<NoSiloPort>(silo.Services, isGateway: false);
-        if (gateway is null)
-        {
-            SiloListeners.Replace<NoSiloPort>(silo.Services, isGateway: true);
-        }
+        SiloListeners.Replace<NoSiloPort>(silo.Services, keepsGateway: gateway is not null);
     }
 
     public override Task AddStorage(IServiceCollection services, ServerStorage storage, CancellationToken cancellationToken)

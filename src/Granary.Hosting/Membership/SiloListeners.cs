@@ -8,7 +8,7 @@ internal static class SiloListeners
 {
     // Their service keys are internal to Orleans. It registers the listener for silos first, and then the gateway's.
     public static void Replace<[DynamicallyAccessedMembers(DynamicallyAccessedMemberTypes.PublicConstructors)] T>(
-        IServiceCollection services, bool isGateway)
+        IServiceCollection services, bool keepsGateway)
         where T : class, IConnectionListenerFactory
     {
         var listeners = services.Where(static one => one.IsKeyedService && one.ServiceType == typeof(IConnectionListenerFactory));
@@ -17,7 +17,12 @@ internal static class SiloListeners
             throw new InvalidOperationException("Cannot find Orleans' connection listener to replace it; the silo would open a port.");
         }
 
-        var listener = isGateway ? gateway : silos;
-        services[services.IndexOf(listener)] = ServiceDescriptor.KeyedSingleton<IConnectionListenerFactory, T>(listener.ServiceKey);
+        // An embedding application's ConfigureEndpoints opens no port.
+        services[services.IndexOf(silos)] = ServiceDescriptor.KeyedSingleton<IConnectionListenerFactory, T>(silos.ServiceKey);
+        if (!keepsGateway)
+        {
+            services[services.IndexOf(gateway)] =
+                ServiceDescriptor.KeyedSingleton<IConnectionListenerFactory, NoSiloPort>(gateway.ServiceKey);
+        }
     }
 }
