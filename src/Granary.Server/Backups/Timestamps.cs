@@ -6,14 +6,14 @@ namespace Granary.Server.Backups;
 /// <summary>Parses a time as common tools print it, if it identifies one instant.</summary>
 internal static partial class Timestamps
 {
-    // Without the zone: ISO 8601, Go's log package, the names of backup objects, HTTP and mail, and `date` and git.
+    // With the offset first: ISO 8601, Go's log package, the names of backup objects, HTTP and mail, and `date` and git.
     private static readonly string[] Formats =
     [
         .. from layout in (string[])["yyyy-MM-dd'T'#", "yyyy-MM-dd #", "yyyy/MM/dd #", "d MMM yyyy #", "MMM d # yyyy"]
            from weekday in (string[])["", "ddd ", "ddd, "]
            from clock in (string[])["HH:mm:ss.FFFFFFF", "HH:mm", "hh:mm:ss tt"]
-           select weekday + layout.Replace("#", clock, StringComparison.Ordinal),
-        "yyyyMMdd'T'HHmmss.FFFFFFF",
+           select "zzz " + weekday + layout.Replace("#", clock, StringComparison.Ordinal),
+        "zzz yyyyMMdd'T'HHmmss.FFFFFFF",
     ];
 
     /// <summary>Returns null for other text, and for a time without a zone or with only an abbreviation such as CST.</summary>
@@ -32,8 +32,7 @@ internal static partial class Timestamps
 
         var offset = parts["hours"].Success ? $"{parts["hours"]}:{parts["minutes"].Value.PadLeft(2, '0')}" : "+00:00";
         var normalized = $"{offset} {parts["local"]}{parts["year"]}";
-        var formats = Array.ConvertAll(Formats, static format => $"zzz {format}");
-        return DateTimeOffset.TryParseExact(normalized, formats, CultureInfo.InvariantCulture, DateTimeStyles.None, out var time)
+        return DateTimeOffset.TryParseExact(normalized, Formats, CultureInfo.InvariantCulture, DateTimeStyles.None, out var time)
             ? time
             : null;
     }
