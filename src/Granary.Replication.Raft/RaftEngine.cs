@@ -1,4 +1,3 @@
-using System.Diagnostics;
 using System.Diagnostics.Metrics;
 using Granary.Replication.Engines;
 using Granary.Replication.Raft.Membership;
@@ -6,6 +5,8 @@ using Granary.Replication.Raft.Network;
 using Granary.Replication.Raft.Records;
 using Granary.Replication.Raft.Snapshots;
 using Granary.Replication.Raft.Startup;
+using Granary.Replication.Raft.State;
+using Granary.Replication.Raft.Storage;
 using Granary.Replication.Raft.Wire;
 using Granary.Replication.Roles;
 using Granary.Storage.Replicas;
@@ -24,10 +25,13 @@ public sealed class RaftEngine : IClusterEngine, IReplicaSource
     private static readonly TimeSpan LeaderWait = TimeSpan.FromMilliseconds(500);
 
     private readonly RaftMember _member;
-    private readonly ILogger _logger;
     private RaftLogEngine? _records;
 
-    private RaftEngine(RaftMember member, ILogger logger) => (_member, _logger, Members) = (member, logger, new RaftMemberRegistry(member));
+    private RaftEngine(RaftMember member)
+    {
+        _member = member;
+        Members = new RaftMemberRegistry(member.Id, member.Options, member.State, member.View, member.Witnesses, member.Outcome);
+    }
 
     public string Place => $"Raft cluster {ClusterId:x}";
 
@@ -85,7 +89,7 @@ public sealed class RaftEngine : IClusterEngine, IReplicaSource
         {
             member.Stored.Durable = StoredReplica.PositionOf(store is null ? null : ReplicaCopy.StateOf(store), identity.Cluster.HasOrigin);
             await member.Start(cancellationToken);
-            return new RaftEngine(member, logger);
+            return new RaftEngine(member);
         }
         catch
         {
@@ -120,17 +124,18 @@ public sealed class RaftEngine : IClusterEngine, IReplicaSource
 
     public void AddMembershipTable(IServiceCollection services)
     {
-        services.AddSingleton<IMembershipTable>(provider => ActivatorUtilities.CreateInstance<RaftMembershipTable>(provider, _member));
+        services.AddSingleton<IMembershipTable>(provider =>
+        {
+            _member.Silo = provider.GetRequiredService<ILocalSiloDetails>().SiloAddress.ToParsableString();
+            var logger = provider.GetRequiredService<ILogger<RaftEngine>>();
+            return ActivatorUtilities.CreateInstance<RaftMembershipTable>(
+                provider, MemberId, _member.Options, _member.State, _member.View, _member.Client, _member.Registered, logger);
+        });
         services.AddHostedService(provider => new SiloTableUpdates(
             _member.View, _member.Options.Times.HeartbeatInterval, provider.GetRequiredService<IClusterMembershipService>()));
     }
 
-    public ILogEngine Attach(Replica replica, Follower follower, KnownLeader known)
-    {
-        _records = new RaftLogEngine(_member, replica, follower, known, _logger);
-        (_member.Stored.Replica, _member.OnHeartbeat) = (replica, _records.OnHeartbeat);
-        return _records;
-    }
+    public ILogEngine Attach(Replica replica, Follower follower, KnownLeader known) => _records = _member.Attach(replica, follower, known);
 
     /// <summary>Waits until the cluster has accepted this member, and its log matches the leader's. This is all that a witness does at its start.</summary>
     /// <exception cref="EngineFailedException">The cluster does not accept this member.</exception>
@@ -142,11 +147,12 @@ public sealed class RaftEngine : IClusterEngine, IReplicaSource
     /// </remarks>
     public void Seed(IStore store, bool fromScratch, CancellationToken cancellationToken)
     {
-        var start = Stopwatch.GetTimestamp();
+        var clock = _member.Options.Clock;
+        var start = clock.GetTimestamp();
         WaitUntil(
             () =>
             {
-                var isSettled = IsInTouch || (_member.Fetcher.Fetching.IsCompleted && Stopwatch.GetElapsedTime(start) > LeaderWait);
+                var isSettled = IsInTouch || (_member.Fetcher.Fetching.IsCompleted && clock.GetElapsedTime(start) > LeaderWait);
                 var last = _member.Log.Base;
                 var needed = EntryPayload.SummaryOf(last).LastRecord;
                 _member.Fetcher.Load(store, cancellationToken);

@@ -4,8 +4,12 @@ using Granary.Replication.Raft.Membership;
 using Granary.Replication.Raft.Network;
 using Granary.Replication.Raft.Records;
 using Granary.Replication.Raft.Snapshots;
+using Granary.Replication.Raft.Startup;
+using Granary.Replication.Raft.State;
 using Granary.Replication.Raft.Storage;
 using Granary.Replication.Raft.Wire;
+using Granary.Replication.Roles;
+using Granary.Storage.Replicas;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Logging.Abstractions;
 
@@ -17,6 +21,11 @@ internal sealed class RaftMember : IAsyncDisposable
     private static readonly TimeSpan ProbeInterval = TimeSpan.FromSeconds(1);
 
     private readonly PeerGate _gate;
+    private readonly RaftOptions _raft;
+    private readonly NetworkTransport _transport;
+    private readonly ReplicaSender _sender;
+    private readonly LogTrimmer _trimmer;
+    private readonly LogAdmission _admission;
     private readonly ILogger _logger;
     private readonly List<Task> _background = [];
     private RaftNode? _node;
@@ -29,26 +38,27 @@ internal sealed class RaftMember : IAsyncDisposable
         View = new ClusterView(log, identity.Cluster);
         News = new LeaderNews(log);
         _gate = new PeerGate(options, identity, View, Outcome);
-        RaftOptions = new RaftOptions(Id, options.Times)
+        _raft = new RaftOptions(Id, options.Times)
         {
+            Clock = options.Clock,
             IsReluctant = options.IsWitness,
             ElectionTimeoutOf = _gate.ElectionTimeoutOf,
             PreviousElectionTimeout = TimeSpan.FromMilliseconds(identity.ElectionTimeoutMilliseconds),
         };
-        Witnesses = new WitnessLogs(options.Times.RequestTimeout, logger);
-        Admission = new LogAdmission(log, options);
+        Witnesses = new WitnessLogs(options.Times.RequestTimeout, options.Clock, logger);
+        _admission = new LogAdmission(log, options);
         Client = new PeerClient(_gate, options, Witnesses.Record, logger);
-        Transport = new NetworkTransport(Client, News);
-        State = new ClusterStateClient(this);
-        Leadership = new Leadership(this, logger);
-        Sender = new ReplicaSender(Stored);
-        Fetcher = new ReplicaFetcher(this, new SnapshotSpool(options.Directory.SnapshotPath), logger);
-        Trimmer = new LogTrimmer(this);
+        _transport = new NetworkTransport(Client, News);
+        Leadership = new Leadership(
+            _raft, log, View, News, Client, (term, over) => new(_raft, log, View, News, _transport, Outcome, term, over), logger);
+        State = new ClusterStateClient(_raft, Leadership, Client, View, News, Outcome);
+        _sender = new ReplicaSender(Stored);
+        _trimmer = new LogTrimmer(options, log, News, Stored, _sender);
+        var spool = new SnapshotSpool(options.Directory.SnapshotPath);
+        Fetcher = new ReplicaFetcher(Id, options, Stored, spool, _trimmer, Client, View, News, Outcome, logger);
     }
 
     public RaftEngineOptions Options { get; }
-
-    public RaftOptions RaftOptions { get; }
 
     public Identity Identity { get; }
 
@@ -63,9 +73,6 @@ internal sealed class RaftMember : IAsyncDisposable
         set => _silo = value;
     }
 
-    /// <summary>What this member reports about its log; null if it is not a witness.</summary>
-    public WitnessLog? OwnWitnessLog => Options.IsWitness ? new() { Bytes = Log.SizeBytes, LimitBytes = Options.WitnessLogBytes } : null;
-
     public EngineOutcome Outcome { get; } = new();
 
     public RaftLog Log { get; }
@@ -73,8 +80,6 @@ internal sealed class RaftMember : IAsyncDisposable
     public PeerPort Port { get; }
 
     public PeerClient Client { get; }
-
-    public NetworkTransport Transport { get; }
 
     public ClusterView View { get; }
 
@@ -86,18 +91,9 @@ internal sealed class RaftMember : IAsyncDisposable
 
     public StoredReplica Stored { get; } = new();
 
-    public ReplicaSender Sender { get; }
-
     public ReplicaFetcher Fetcher { get; }
 
-    public LogTrimmer Trimmer { get; }
-
-    public LogAdmission Admission { get; }
-
     public WitnessLogs Witnesses { get; }
-
-    /// <summary>Receives the term of each request from a leader.</summary>
-    public Action<long>? OnHeartbeat { get; set; }
 
     /// <summary>Completes when the cluster state has this process's data directory and release, and no earlier silo.</summary>
     public Task Registered { get; private set; } = Task.CompletedTask;
@@ -107,20 +103,34 @@ internal sealed class RaftMember : IAsyncDisposable
         ClusterVersion.Require(View.Known.Version);
         var storing = Outcome.Run(StoreElectionTimeout);
         _background.Add(storing);
-        await (Options.Times.LeaseTime > RaftOptions.PreviousElectionTimeout ? storing : Task.CompletedTask);
+        if (Options.Times.LeaseTime > _raft.PreviousElectionTimeout)
+        {
+            await storing;
+        }
+
         Outcome.ThrowIfFailed();
 
         // The library logs each failed request, several times a second. The engine logs the changes that matter instead.
-        var node = _node = await RaftNode.Start(Log, RaftOptions, Transport, Fetcher, NullLogger.Instance, cancellationToken);
-        Port.Start(new PeerServer(_gate, Options, new PeerRequests(this, node).Handle, _logger).Serve);
+        var node = _node = await RaftNode.Start(Log, _raft, _transport, Fetcher, NullLogger.Instance, cancellationToken);
+        var requests = new PeerRequests(
+            Identity.Cluster.ClusterId, Options.Times, Log, node, News, Leadership, State, _sender, _admission, Status);
+        Port.Start(new PeerServer(_gate, Options, requests.Handle, _logger).Serve);
         _background.AddRange(
         [
             Registered = Outcome.Run(Register),
             Outcome.Run(stopping => Leadership.Run(node, stopping)),
-            Outcome.Run(Trimmer.Run),
+            Outcome.Run(_trimmer.Run),
             Outcome.Run(Probe),
             Outcome.Run(async stopping => Outcome.Fail((await Log.Failed.WaitAsync(stopping)).Message)),
         ]);
+    }
+
+    public RaftLogEngine Attach(Replica replica, Follower follower, KnownLeader known)
+    {
+        var records = new RaftLogEngine(
+            _raft, Log, View, News, Outcome, Leadership, Fetcher, _admission, Witnesses, replica, follower, known, _logger);
+        (Stored.Replica, News.OnRequest) = (replica, records.OnHeartbeat);
+        return records;
     }
 
     public async ValueTask DisposeAsync()
@@ -141,16 +151,17 @@ internal sealed class RaftMember : IAsyncDisposable
         await (_node?.DisposeAsync() ?? default);
         await Port.DisposeAsync();
         await Task.WhenAll([.. _background, Fetcher.Fetching]);
-        Sender.Dispose();
+        _sender.Dispose();
         Client.Dispose();
         Log.Dispose();
-        News.Dispose();
     }
+
+    private MemberStatus Status() => new() { IsReady = Leadership.IsReady, Silo = Silo };
 
     // The stored timeout must cover every promise in force: a longer one is stored before the first promise, and a shorter one after the last long promise.
     private async Task StoreElectionTimeout(CancellationToken stopping)
     {
-        var (previous, current) = (RaftOptions.PreviousElectionTimeout, Options.Times.LeaseTime);
+        var (previous, current) = (_raft.PreviousElectionTimeout, Options.Times.LeaseTime);
         if (current != previous)
         {
             await Task.Delay(current < previous ? previous : TimeSpan.Zero, stopping);
@@ -195,8 +206,8 @@ internal sealed class RaftMember : IAsyncDisposable
         do
         {
             await Task.WhenAll(View.Latest.Members.Where(row => row.Id != Id && (row.HasStarted() || Log.Voters.Ids.Contains(row.Id))).Select(row => Client.StatusOf(row.Id, stopping)));
-            Sender.Expire();
-            if (OwnWitnessLog is { } own)
+            _sender.Expire();
+            if (_admission.WitnessLog is { } own)
             {
                 Witnesses.Record(Id, own);
             }

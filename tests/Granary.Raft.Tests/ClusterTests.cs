@@ -1,8 +1,6 @@
-using DotNext.Net.Cluster.Consensus.Raft;
 using Granary.Mvcc.Errors;
 using Granary.Raft.Tests.Simulation;
 using Granary.Replication.Raft.Consensus;
-using Granary.Replication.Raft.Library;
 using Granary.Replication.Raft.Storage;
 using Granary.Replication.Raft.Transport;
 
@@ -13,18 +11,6 @@ namespace Granary.Raft.Tests;
 public sealed class ClusterTests
 {
     private static CancellationToken Stop => TestContext.Current.CancellationToken;
-
-    [Fact]
-    public void The_library_reaches_none_of_its_own_log_through_the_state()
-    {
-        var inherited = typeof(IPersistentState).GetInterfaces().Append(typeof(IPersistentState))
-            .SelectMany(static face => typeof(LibraryState).GetInterfaceMap(face).TargetMethods)
-            .Where(static method => method.DeclaringType != typeof(LibraryState) && !method.DeclaringType!.IsInterface)
-            .Select(static method => method.Name[(method.Name.LastIndexOf('.') + 1)..]);
-
-        // This property cannot be implemented outside the library. It stays null, which the library accepts.
-        Assert.Equal(["get_ConfigurationStorage", "set_ConfigurationStorage"], inherited.Order());
-    }
 
     [Fact]
     public async Task A_sole_voter_leads_a_new_term_after_each_start()

@@ -2,8 +2,8 @@ using System.Collections.Concurrent;
 using DotNext.Net.Cluster.Consensus.Raft;
 using Granary.Raft.Tests.Simulation;
 using Granary.Replication.Engines;
-using Granary.Replication.Raft.Consensus;
 using Granary.Replication.Raft.Library;
+using Granary.Replication.Raft.Startup;
 using Granary.Replication.Raft.Storage;
 using Granary.Replication.Raft.Transport;
 using Microsoft.Extensions.Logging.Abstractions;
@@ -81,7 +81,7 @@ public sealed class RequestTests
         // The library receives its voters when the node starts.
         Assert.Equal(PreVoteResult.RejectedByFollower, (await voter.PreVoteAsync(1, 1, 1, Stop)).Value);
         Assert.False((await voter.VoteAsync(2, 1, 1, Stop)).Value);
-        await node.Start(isAlone: false, isNew: false, Stop);
+        await node.Start(isNew: false, Stop);
         await Assert.ThrowsAnyAsync<OperationCanceledException>(() => voter.PreVoteAsync(1, 1, 1, new CancellationToken(canceled: true)));
         Assert.Empty(transport.Sent);
 

@@ -1,5 +1,4 @@
 using Granary.Raft.Tests.Simulation;
-using Granary.Replication.Raft;
 using Granary.Replication.Raft.Storage;
 using Granary.Replication.Raft.Transport;
 

@@ -102,7 +102,7 @@ public sealed partial class BackupAgent(
         _retries.Run(ListObjects, LongestChangeRetry, () => changes.Resume(uploading.Token), uploading.Token);
 
         var dueBytes = Math.Min(ChangeUploader.FileBytes, monitor.Options.BufferBytes / 4);
-        _records.OnGrown = bytes => (bytes > dueBytes ? progress.ChangesDue : null)?.Set();
+        _records.OnGrown = bytes => (bytes > dueBytes ? progress.ChangesDue : null)?.Notify();
         var bases = OnOwnThread(() => UntilCanceled(() => UploadBases(target, progress, cancellationToken)));
         try
         {
@@ -148,7 +148,7 @@ public sealed partial class BackupAgent(
             {
                 // The location may have lost objects during the outage.
                 progress.AreChangesFailing = false;
-                progress.BaseDue.Set();
+                progress.BaseDue.Notify();
             }
         }
     }

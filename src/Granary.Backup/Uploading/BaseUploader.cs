@@ -62,7 +62,7 @@ internal sealed partial class BaseUploader(
             _isKeyCurrent = true;
             progress.AddTerm(newest);
             progress.SetBases([.. listing.Bases, newest], new RestorePoint(newest.Index, newest.Revision, newest.Time), reachesChain: true, bytesSinceBase: 0);
-            progress.ChangesDue.Set();
+            progress.ChangesDue.Notify();
             LogBase(logger, newest.Revision, newest.Bytes);
             if (closesGap && (reach is not null || hasLoss))
             {
@@ -137,7 +137,7 @@ internal sealed partial class BaseUploader(
         using var export = Gather(out var state, out var taken, cancellationToken);
 
         // The changes up to the base come first. Otherwise a crash would leave a hole before it that looks like a lost object.
-        progress.ChangesDue.Set();
+        progress.ChangesDue.Notify();
         WaitUntil(() => progress.UploadedIndex >= state.AppliedIndex || progress.AreChangesFailing, cancellationToken);
         ThrowIfChangesFail();
         closesGap = !progress.IsAnchored;

@@ -40,7 +40,7 @@ internal sealed class ChangeUploader(IBackupTarget target, RecordBuffer records,
 
         if (progress.HasOutgrownBase)
         {
-            progress.BaseDue.Set();
+            progress.BaseDue.Notify();
         }
     }
 

@@ -1,6 +1,7 @@
 using Granary.Backup.Format;
 using Granary.Backup.Histories;
 using Granary.Backup.Targets;
+using Granary.Replication;
 using Granary.Storage.Replicas;
 
 namespace Granary.Backup.Uploading;
@@ -31,10 +32,10 @@ internal sealed class UploadProgress(ulong clusterId, ulong leaderId, IBackupTar
     public ulong LeaderId => leaderId;
 
     /// <summary>Wakes the uploader of changes before its interval has passed.</summary>
-    public Wakeup ChangesDue { get; } = new();
+    public Signal ChangesDue { get; } = new();
 
     /// <summary>Wakes the uploader of bases.</summary>
-    public Wakeup BaseDue { get; } = new();
+    public Signal BaseDue { get; } = new();
 
     /// <summary>Whether the last upload of changes failed.</summary>
     public bool AreChangesFailing
@@ -58,7 +59,7 @@ internal sealed class UploadProgress(ulong clusterId, ulong leaderId, IBackupTar
             (_chainStart, _uploadedIndex, _isAnchored, _newestChanges) = (index, index, false, null);
         }
 
-        BaseDue.Set();
+        BaseDue.Notify();
     }
 
     /// <summary>Records that a term has an object in the backup.</summary>

@@ -1,7 +1,5 @@
 using Granary.Api;
 using Granary.Hosting.Data;
-using Granary.Replication.Raft;
-using Granary.Replication.Raft.Network;
 using Granary.Replication.Raft.Startup;
 using Founders = Granary.Replication.Raft.Startup.InitialCluster;
 

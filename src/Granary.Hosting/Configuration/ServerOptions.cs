@@ -1,6 +1,6 @@
 using Granary.Api;
 using Granary.Api.Identity;
-using Granary.Backup;
+using Granary.Backup.Uploading;
 using Granary.Grains.Balancing;
 using Granary.Grains.Hosting;
 using Granary.Hosting.Data;

@@ -4,7 +4,6 @@ using Granary.Hosting.Lifetime;
 using Granary.Hosting.Membership;
 using Granary.Hosting.OrleansClients;
 using Granary.Replication.Raft;
-using Granary.Replication.Raft.Startup;
 using Granary.Streams;
 using Orleans.Configuration;
 using Orleans.Runtime;

@@ -7,7 +7,7 @@ using Granary.Grains.Replication;
 using Granary.Hosting.Configuration;
 using Granary.Hosting.Tls;
 using Granary.Replication.Engines;
-using Granary.Replication.Raft.Network;
+using Granary.Replication.Raft.Startup;
 using Microsoft.AspNetCore.Connections;
 using Orleans.Configuration;
 using Orleans.Connections.Security;

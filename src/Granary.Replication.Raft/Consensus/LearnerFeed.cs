@@ -1,3 +1,4 @@
+using Granary.Replication.Raft.Startup;
 using Granary.Replication.Raft.Storage;
 using Granary.Replication.Raft.Transport;
 

@@ -1,4 +1,5 @@
 using Granary.Replication.Raft.Library;
+using Granary.Replication.Raft.Startup;
 using Granary.Replication.Raft.Storage;
 using Granary.Replication.Raft.Transport;
 using Microsoft.Extensions.Logging;
@@ -25,7 +26,6 @@ public sealed class RaftNode : IAsyncDisposable
     {
         ArgumentOutOfRangeException.ThrowIfZero(options.MemberId);
         var promise = new VotePromise(options.Times.LeaseTime, options.Clock);
-        var isAlone = log.Voters.Ids.SetEquals([options.MemberId]);
 
         // A member stores a leader's term before it responds, so one that is still in the founding term has promised nothing.
         var isNew = log.LastIndex == 1 && log.Term == log.Base.Term;
@@ -35,16 +35,10 @@ public sealed class RaftNode : IAsyncDisposable
             promise.Extend(options.PreviousElectionTimeout);
         }
 
-        // The library makes a sole voter the leader without a vote. If a second voter was being added, that one may be the leader and hold this member's promise.
-        while (isAlone && log.PendingVoterChange != 0 && promise.IsInForce)
-        {
-            await Task.Delay(options.Times.HeartbeatInterval, cancellationToken);
-        }
-
         var cluster = new LibraryCluster(LibraryState.Create(log, options), log, options, transport, promise, logger);
         try
         {
-            await cluster.Start(isAlone, isNew, cancellationToken);
+            await cluster.Start(isNew, cancellationToken);
             return new RaftNode(log, options, cluster, new RequestHandler(cluster, log, promise, snapshots, options));
         }
         catch

@@ -1,6 +1,6 @@
-using DotNext.Net.Cluster.Consensus.Raft;
 using Granary.Mvcc.Errors;
 using Granary.Replication.Raft.Library;
+using Granary.Replication.Raft.Startup;
 using Granary.Replication.Raft.Storage;
 using Granary.Replication.Raft.Transport;
 using Granary.Replication.Roles;
@@ -38,19 +38,8 @@ public sealed class RaftTerm
 
     /// <summary>Appends an entry, and returns its index once a majority of the voters have it on disk.</summary>
     /// <exception cref="EtcdException">The entry is too large, or the term is over. If the outcome is unknown, a later leader may still commit the entry.</exception>
-    public async Task<long> Propose(ReadOnlyMemory<byte> payload, CancellationToken cancellationToken)
-    {
-        var entry = new LibraryEntry(new RaftEntry(Number, EntryKind.Data, payload));
-        try
-        {
-            await _cluster.ReplicateAsync(entry, cancellationToken);
-            return entry.Index;
-        }
-        catch (Exception exception) when (exception is NotLeaderException or ObjectDisposedException)
-        {
-            throw entry.Index == 0 ? new EtcdException(EtcdError.LeaderChanged) : new EtcdException(EtcdError.Timeout, outcomeUnknown: true);
-        }
-    }
+    public Task<long> Propose(ReadOnlyMemory<byte> payload, CancellationToken cancellationToken) =>
+        _cluster.Propose(new RaftEntry(Number, EntryKind.Data, payload), cancellationToken);
 
     /// <summary>Makes a running member a voter, after it has caught up with the log. It does nothing if the member already is one.</summary>
     /// <exception cref="EtcdException">The member has not caught up, or the term is over and the outcome is unknown.</exception>
@@ -109,7 +98,7 @@ public sealed class RaftTerm
                 await Task.Delay(TimeSpan.FromMilliseconds(1), deadline.Token);
             }
         }
-        catch (Exception exception) when (exception is OperationCanceledException or NotLeaderException or ObjectDisposedException)
+        catch (Exception exception) when (exception is OperationCanceledException || LibraryCluster.IsEndOfTerm(exception))
         {
             // The successor is too slow, or the term is over.
         }
@@ -123,7 +112,8 @@ public sealed class RaftTerm
         {
             await _cluster.WithSettledVoters(change, either.Token);
         }
-        catch (Exception exception) when (exception is NotLeaderException or ObjectDisposedException || (exception is OperationCanceledException && !cancellationToken.IsCancellationRequested))
+        catch (Exception exception) when (LibraryCluster.IsEndOfTerm(exception)
+            || (exception is OperationCanceledException && !cancellationToken.IsCancellationRequested))
         {
             throw new EtcdException(EtcdError.Timeout, outcomeUnknown: true);
         }
@@ -143,7 +133,7 @@ public sealed class RaftTerm
                 await Task.Delay(_options.Times.HeartbeatInterval, Lost);
             }
         }
-        catch (Exception exception) when (exception is OperationCanceledException or NotLeaderException or ObjectDisposedException)
+        catch (Exception exception) when (exception is OperationCanceledException || LibraryCluster.IsEndOfTerm(exception))
         {
             // The term is over.
         }

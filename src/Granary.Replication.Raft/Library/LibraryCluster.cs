@@ -2,7 +2,8 @@ using System.Diagnostics.CodeAnalysis;
 using DotNext.IO.Log;
 using DotNext.Net.Cluster;
 using DotNext.Net.Cluster.Consensus.Raft;
-using Granary.Replication.Raft.Consensus;
+using Granary.Mvcc.Errors;
+using Granary.Replication.Raft.Startup;
 using Granary.Replication.Raft.Storage;
 using Granary.Replication.Raft.Transport;
 using Microsoft.Extensions.Logging;
@@ -45,13 +46,22 @@ internal sealed class LibraryCluster : RaftCluster<Peer>
 
     private bool HasCurrentVoters => ReferenceEquals(_appliedVoters, _log.Voters);
 
-    /// <param name="isAlone">Whether this member is the only voter. The library then makes it the leader of its old term, so a new term is started first.</param>
+    /// <summary>Whether an exception of the library means that this member is no longer the leader.</summary>
+    public static bool IsEndOfTerm(Exception exception) => exception is NotLeaderException or ObjectDisposedException;
+
     /// <param name="isNew">Whether this is a founder that has not heard of any election.</param>
     /// <param name="cancellationToken">A token that cancels the start.</param>
-    public async Task Start(bool isAlone, bool isNew, CancellationToken cancellationToken)
+    public async Task Start(bool isNew, CancellationToken cancellationToken)
     {
-        if (isAlone)
+        // The library makes a sole voter the leader of its old term, without a vote.
+        if (_log.Voters.Ids.SetEquals([_options.MemberId]))
         {
+            // If a second voter was being added, that one may be the leader and hold this member's promise.
+            while (_log.PendingVoterChange != 0 && _promise.IsInForce)
+            {
+                await Task.Delay(_options.Times.HeartbeatInterval, cancellationToken);
+            }
+
             _log.TryPropose(new RaftEntry(await _state.StartCampaign(), EntryKind.Data, default));
         }
 
@@ -75,6 +85,21 @@ internal sealed class LibraryCluster : RaftCluster<Peer>
         lost = LeadershipToken;
         term = _state.CampaignTerm;
         return !lost.IsCancellationRequested;
+    }
+
+    /// <summary>Appends an entry, and returns its index once it is committed.</summary>
+    public async Task<long> Propose(RaftEntry proposal, CancellationToken cancellationToken)
+    {
+        var entry = new LibraryEntry(proposal);
+        try
+        {
+            await ReplicateAsync(entry, cancellationToken);
+            return entry.Index;
+        }
+        catch (Exception exception) when (IsEndOfTerm(exception))
+        {
+            throw new EtcdException(entry.Index == 0 ? EtcdError.LeaderChanged : EtcdError.Timeout, outcomeUnknown: entry.Index != 0);
+        }
     }
 
     /// <summary>Runs a voter change alone, once the previous one is committed and in force. The library would derive it from an outdated set otherwise.</summary>

@@ -3,7 +3,7 @@ using DotNext.IO.Log;
 using DotNext.Net.Cluster;
 using DotNext.Net.Cluster.Consensus.Raft;
 using DotNext.Net.Cluster.Consensus.Raft.StateMachine;
-using Granary.Replication.Raft.Consensus;
+using Granary.Replication.Raft.Startup;
 using Granary.Replication.Raft.Storage;
 
 namespace Granary.Replication.Raft.Library;

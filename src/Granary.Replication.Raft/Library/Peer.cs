@@ -3,7 +3,7 @@ using System.Net;
 using DotNext.IO;
 using DotNext.Net.Cluster;
 using DotNext.Net.Cluster.Consensus.Raft;
-using Granary.Replication.Raft.Consensus;
+using Granary.Replication.Raft.Startup;
 using Granary.Replication.Raft.Storage;
 using Granary.Replication.Raft.Transport;
 

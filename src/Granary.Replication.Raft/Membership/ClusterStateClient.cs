@@ -1,18 +1,35 @@
-using System.Diagnostics;
 using Granary.Replication.Engines;
+using Granary.Replication.Raft.Network;
+using Granary.Replication.Raft.Startup;
+using Granary.Replication.Raft.State;
 using Granary.Replication.Raft.Wire;
 
 namespace Granary.Replication.Raft.Membership;
 
 /// <summary>Reads and changes the cluster state at the leader, without Orleans, which itself depends on that state.</summary>
-internal sealed class ClusterStateClient(RaftMember member)
+internal sealed class ClusterStateClient(
+    RaftOptions options, Leadership leadership, PeerClient client, ClusterView view, LeaderNews news, EngineOutcome outcome)
 {
-    private ClusterTimes Times => member.Options.Times;
+    private ClusterTimes Times => options.Times;
 
     /// <summary>Returns the current state.</summary>
     /// <exception cref="EngineUnavailableException">No leader responded in time.</exception>
     /// <exception cref="EngineFailedException">The engine has failed.</exception>
-    public async Task<StateResult> Read(TimeSpan? timeout = null) => (await Read(Stopwatch.GetTimestamp(), timeout ?? Times.RequestTimeout)).Result;
+    public async Task<StateResult> Read(TimeSpan? timeout = null) =>
+        (await Read(options.Clock.GetTimestamp(), timeout ?? Times.RequestTimeout)).Result;
+
+    /// <summary>Returns the current state if a leader responds promptly, and otherwise this member's copy.</summary>
+    public async Task<StateResult> Discover()
+    {
+        try
+        {
+            return await Read(Times.HeartbeatInterval);
+        }
+        catch (Exception exception) when (exception is EngineUnavailableException or EngineFailedException)
+        {
+            return new StateResult { Cluster = view.Latest };
+        }
+    }
 
     /// <summary>Changes the state by compare-and-swap, and returns the new one.</summary>
     /// <param name="edit">
@@ -22,7 +39,7 @@ internal sealed class ClusterStateClient(RaftMember member)
     /// <inheritdoc cref="Read(TimeSpan?)" path="/exception"/>
     public async Task<ClusterState> Change(Action<ClusterState, StateResult> edit, TimeSpan? timeout = null)
     {
-        var start = Stopwatch.GetTimestamp();
+        var start = options.Clock.GetTimestamp();
         while (true)
         {
             var (leader, current) = await Read(start, timeout ?? Times.RequestTimeout);
@@ -45,7 +62,7 @@ internal sealed class ClusterStateClient(RaftMember member)
     /// <inheritdoc cref="Read(TimeSpan?)" path="/exception"/>
     public async Task Until(Func<StateResult, bool> holds)
     {
-        for (var start = Stopwatch.GetTimestamp(); !holds((await Read(start, Times.RequestTimeout)).Result);)
+        for (var start = options.Clock.GetTimestamp(); !holds((await Read(start, Times.RequestTimeout)).Result);)
         {
             await Task.Delay(Times.HeartbeatInterval / 4);
         }
@@ -55,8 +72,8 @@ internal sealed class ClusterStateClient(RaftMember member)
     {
         while (true)
         {
-            member.Outcome.ThrowIfFailed();
-            if (Stopwatch.GetElapsedTime(start) > timeout || member.Outcome.Ended.IsCancellationRequested)
+            outcome.ThrowIfFailed();
+            if (options.Clock.GetElapsedTime(start) > timeout || outcome.Ended.IsCancellationRequested)
             {
                 throw new EngineUnavailableException("there is no leader, or it does not respond");
             }
@@ -75,16 +92,17 @@ internal sealed class ClusterStateClient(RaftMember member)
 
     // A member to which no leader sends heartbeats, such as one that has just been added, has to ask all.
     private IEnumerable<ulong> Candidates() =>
-        member.Leadership.Seat is not null ? [member.Id]
-        : member.News.LastRequest.IsWithin(Times.LeaseTime / 2) && member.News.Leader is { HasResigned: false } leader ? [leader.MemberId]
-        : member.View.Latest.Members.Where(other => other.Id != member.Id && !other.IsLearner).Select(static other => other.Id);
+        leadership.Seat is not null ? [options.MemberId]
+        : news.LastRequest.IsWithin(Times.LeaseTime / 2) && news.Leader is { HasResigned: false } leader ? [leader.MemberId]
+        : view.Latest.Members.Where(other => other.Id != options.MemberId && !other.IsLearner).Select(static other => other.Id);
 
     private async Task<StateResult?> Ask(ulong leader, PeerRequest request)
     {
-        var result = leader == member.Id
-            ? await member.Leadership.Handle(request).WaitAsync(Times.RequestTimeout).ContinueWith(static task => task.IsCompletedSuccessfully ? task.Result : null, TaskScheduler.Default)
-            : (await member.Client.TryCall(leader, request, Times.LeaseTime, CancellationToken.None))?.State;
-        member.View.Learn(result?.Cluster);
+        var result = leader == options.MemberId
+            ? await leadership.Handle(request).WaitAsync(Times.RequestTimeout, options.Clock)
+                .ContinueWith(static task => task.IsCompletedSuccessfully ? task.Result : null, TaskScheduler.Default)
+            : (await client.TryCall(leader, request, Times.LeaseTime, CancellationToken.None))?.State;
+        view.Learn(result?.Cluster);
         return result;
     }
 }

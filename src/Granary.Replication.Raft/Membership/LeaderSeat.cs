@@ -1,14 +1,14 @@
 using Granary.Replication.Raft.Consensus;
-using Granary.Replication.Roles;
 
 namespace Granary.Replication.Raft.Membership;
 
 /// <summary>A term that this member has won. It serves clients only if its role loop claims the term; otherwise it hands leadership over.</summary>
 /// <param name="term">The term.</param>
 /// <param name="startIndex">An entry of the term that precedes all its records.</param>
-internal sealed class LeaderSeat(RaftTerm term, long startIndex)
+/// <param name="clock">Measures its age.</param>
+internal sealed class LeaderSeat(RaftTerm term, long startIndex, TimeProvider clock)
 {
-    private readonly long _wonAt = BootClock.Instance.GetTimestamp();
+    private readonly long _wonAt = clock.GetTimestamp();
     private int _state;
 
     private enum State
@@ -22,7 +22,7 @@ internal sealed class LeaderSeat(RaftTerm term, long startIndex)
 
     public long StartIndex => startIndex;
 
-    public TimeSpan Age => BootClock.Instance.GetElapsedTime(_wonAt);
+    public TimeSpan Age => clock.GetElapsedTime(_wonAt);
 
     public bool IsFree => Volatile.Read(ref _state) == (int)State.Free;
 

@@ -1,7 +1,10 @@
 using System.Diagnostics.CodeAnalysis;
 using Granary.Mvcc.Errors;
 using Granary.Replication.Raft.Consensus;
-using Granary.Replication.Raft.Records;
+using Granary.Replication.Raft.Network;
+using Granary.Replication.Raft.Startup;
+using Granary.Replication.Raft.State;
+using Granary.Replication.Raft.Storage;
 using Granary.Replication.Raft.Wire;
 using Granary.Replication.Roles;
 using Microsoft.Extensions.Logging;
@@ -14,7 +17,14 @@ namespace Granary.Replication.Raft.Membership;
 /// entries, or when no silo has started yet. It replicates the log, and resigns as soon as a member that can serve has caught up.
 /// </remarks>
 [SuppressMessage("Design", "CA1001", Justification = "Requests may still arrive after the member has stopped, and the semaphore has no wait handle.")]
-internal sealed partial class Leadership(RaftMember member, ILogger logger)
+internal sealed partial class Leadership(
+    RaftOptions options,
+    RaftLog log,
+    ClusterView view,
+    LeaderNews news,
+    PeerClient client,
+    Func<RaftTerm, CancellationToken, MemberFeeds> newFeeds,
+    ILogger logger)
 {
     // Held while the state is being replaced, and while resigning.
     private readonly SemaphoreSlim _proposing = new(1);
@@ -32,10 +42,10 @@ internal sealed partial class Leadership(RaftMember member, ILogger logger)
     /// <summary>When another member last reached this one. Each does so about once a second.</summary>
     public LastTime LastReached { get; } = new();
 
-    public bool IsReady => !_hasStopped && LastReady.IsWithin(member.Options.Times.LeaseTime);
+    public bool IsReady => !_hasStopped && LastReady.IsWithin(options.Times.LeaseTime);
 
     /// <summary>Whether an election that this member has caused may still be in progress.</summary>
-    public bool HasJustResigned => _resigned.IsWithin(member.Options.Times.LeaseTime);
+    public bool HasJustResigned => _resigned.IsWithin(options.Times.LeaseTime);
 
     /// <summary>Records that the role loop will claim no further term.</summary>
     public void StopServing() => _hasStopped = true;
@@ -46,13 +56,13 @@ internal sealed partial class Leadership(RaftMember member, ILogger logger)
         {
             var term = await node.WaitForLeadership(stopping);
             using var over = CancellationTokenSource.CreateLinkedTokenSource(term.Lost, stopping);
-            var (index, committedTerm) = member.Log.LastCommitted;
+            var (index, committedTerm) = log.LastCommitted;
             if (committedTerm == term.Number)
             {
                 // This member serves nothing before it has applied these entries, and no earlier leader still does.
-                member.News.Publish(index, term.Number);
-                _seat = new LeaderSeat(term, index);
-                member.News.Wake();
+                news.Publish(index, term.Number);
+                _seat = new LeaderSeat(term, index, options.Clock);
+                news.Wake();
                 await Lead(_seat, over.Token);
             }
 
@@ -73,13 +83,13 @@ internal sealed partial class Leadership(RaftMember member, ILogger logger)
         {
             await term.ConfirmLeadership(CancellationToken.None);
             var isConfirmed = request.SwapState is not { } next || await Swap(term, next);
-            var state = member.View.Known;
+            var state = view.Known;
             return new StateResult
             {
                 Cluster = state,
                 IsConfirmed = isConfirmed,
-                Voters = { member.Log.Voters.Ids },
-                Active = { state.Members.Select(static row => row.Id).Where(id => id == member.Id || term.IsActive(id)) },
+                Voters = { log.Voters.Ids },
+                Active = { state.Members.Select(static row => row.Id).Where(id => id == options.MemberId || term.IsActive(id)) },
             };
         }
         catch (EtcdException)
@@ -102,7 +112,7 @@ internal sealed partial class Leadership(RaftMember member, ILogger logger)
 
     private async Task Lead(LeaderSeat seat, CancellationToken over)
     {
-        await using var feeds = new MemberFeeds(member, seat.Term, over);
+        await using var feeds = newFeeds(seat.Term, over);
         while (!over.IsCancellationRequested)
         {
             var changed = _changed.Next;
@@ -110,7 +120,7 @@ internal sealed partial class Leadership(RaftMember member, ILogger logger)
             try
             {
                 await AlignVoters(seat.Term, over);
-                if (seat.IsReleased || (seat.IsFree && (!IsReady || seat.Age > member.Options.Times.RequestTimeout)) || IsUnreachable(seat))
+                if (seat.IsReleased || (seat.IsFree && (!IsReady || seat.Age > options.Times.RequestTimeout)) || IsUnreachable(seat))
                 {
                     await HandOver(seat.Term, mustBeReady: true);
                 }
@@ -120,7 +130,7 @@ internal sealed partial class Leadership(RaftMember member, ILogger logger)
                 // The term is over, or a new voter has fallen behind again.
             }
 
-            await changed.WaitAsync(member.Options.Times.HeartbeatInterval, over).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await changed.WaitAsync(options.Times.HeartbeatInterval, over).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
     }
 
@@ -130,7 +140,7 @@ internal sealed partial class Leadership(RaftMember member, ILogger logger)
         await _proposing.WaitAsync();
         try
         {
-            if (member.View.Known.Sequence + 1 != next.Sequence)
+            if (view.Known.Sequence + 1 != next.Sequence)
             {
                 return false;
             }
@@ -148,16 +158,16 @@ internal sealed partial class Leadership(RaftMember member, ILogger logger)
     // A member becomes a voter only when it has caught up, and stops being one before the others refuse it. Either step would otherwise cost the quorum a vote.
     private async Task AlignVoters(RaftTerm term, CancellationToken over)
     {
-        foreach (var row in member.View.Known.Members)
+        foreach (var row in view.Known.Members)
         {
-            if (row.IsLeaving && row.Id == member.Id)
+            if (row.IsLeaving && row.Id == options.MemberId)
             {
                 await HandOver(term, mustBeReady: false);
             }
             else if (row.IsLeaving)
             {
                 await term.RemoveVoter(row.Id, over);
-                var next = member.View.Known.Clone();
+                var next = view.Known.Clone();
                 next.Expel(row.Id);
                 next.Sequence++;
                 if (await Swap(term, next))
@@ -165,7 +175,7 @@ internal sealed partial class Leadership(RaftMember member, ILogger logger)
                     Log.Removed(logger, row.Id);
                 }
             }
-            else if (!row.IsLearner && !member.Log.Voters.Ids.Contains(row.Id) && IsCaughtUp(term, row.Id))
+            else if (!row.IsLearner && !log.Voters.Ids.Contains(row.Id) && IsCaughtUp(term, row.Id))
             {
                 await term.AddVoter(row.Id, over);
                 Log.Voter(logger, row.Id);
@@ -176,20 +186,21 @@ internal sealed partial class Leadership(RaftMember member, ILogger logger)
     // Replication uses the leader's own connections, so it continues while the followers cannot connect to forward their writes. They must be a majority alone.
     private bool IsUnreachable(LeaderSeat seat)
     {
-        var (timeout, voters) = (member.Options.Times.RequestTimeout, member.Log.Voters.Ids);
-        return seat.Age > timeout && !LastReached.IsWithin(timeout) && voters.Count(id => id != member.Id && seat.Term.IsActive(id)) > voters.Count / 2;
+        var (timeout, voters) = (options.Times.RequestTimeout, log.Voters.Ids);
+        return seat.Age > timeout && !LastReached.IsWithin(timeout)
+            && voters.Count(id => id != options.MemberId && seat.Term.IsActive(id)) > voters.Count / 2;
     }
 
     // Under load a member always lacks the newest entries, so it may lag by one request.
     private bool IsCaughtUp(RaftTerm term, ulong id) =>
-        term.IsActive(id) && term.MatchOf(id) is > 0 and var match && member.Log.CommitIndex is var commit
-        && match + member.Log.Read(match + 1, commit, member.RaftOptions.MaxBatchBytes).Entries.Count >= commit;
+        term.IsActive(id) && term.MatchOf(id) is > 0 and var match && log.CommitIndex is var commit
+        && match + log.Read(match + 1, commit, options.MaxBatchBytes).Entries.Count >= commit;
 
     private async Task HandOver(RaftTerm term, bool mustBeReady)
     {
-        var candidates = member.View.Known.Members
-            .Where(row => row.Id != member.Id && !row.IsLeaving && member.Log.Voters.Ids.Contains(row.Id) && IsCaughtUp(term, row.Id))
-            .Select(async row => (row.Id, Status: await member.Client.StatusOf(row.Id, CancellationToken.None)))
+        var candidates = view.Known.Members
+            .Where(row => row.Id != options.MemberId && !row.IsLeaving && log.Voters.Ids.Contains(row.Id) && IsCaughtUp(term, row.Id))
+            .Select(async row => (row.Id, Status: await client.StatusOf(row.Id, CancellationToken.None)))
             .ToList();
         var successor = 0UL;
         await foreach (var candidate in Task.WhenEach(term.Lost.IsCancellationRequested ? [] : candidates))
@@ -202,13 +213,16 @@ internal sealed partial class Leadership(RaftMember member, ILogger logger)
             }
         }
 
-        await (successor == 0 ? Task.CompletedTask : Resign(term, successor));
+        if (successor != 0)
+        {
+            await Resign(term, successor);
+        }
     }
 
     private async Task Resign(RaftTerm term, ulong successor)
     {
         // A state that is waiting for a lost quorum must not delay a stop.
-        var isHeld = await _proposing.WaitAsync(member.Options.Times.LeaseTime);
+        var isHeld = await _proposing.WaitAsync(options.Times.LeaseTime);
         try
         {
             if (!term.Lost.IsCancellationRequested)
@@ -220,7 +234,10 @@ internal sealed partial class Leadership(RaftMember member, ILogger logger)
         }
         finally
         {
-            _ = isHeld ? _proposing.Release() : 0;
+            if (isHeld)
+            {
+                _proposing.Release();
+            }
         }
     }
 

@@ -1,4 +1,5 @@
 using Granary.Mvcc.Errors;
+using Granary.Replication.Raft.State;
 using Granary.Replication.Raft.Wire;
 
 namespace Granary.Replication.Raft.Membership;

@@ -1,7 +1,9 @@
-using System.Diagnostics;
 using System.Globalization;
 using System.Net;
 using Granary.Replication.Engines;
+using Granary.Replication.Raft.Network;
+using Granary.Replication.Raft.Startup;
+using Granary.Replication.Raft.State;
 using Granary.Replication.Raft.Wire;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
@@ -18,7 +20,11 @@ namespace Granary.Replication.Raft.Membership;
 /// </remarks>
 internal sealed partial class RaftMembershipTable : IMembershipTable
 {
-    private readonly RaftMember _member;
+    private readonly ulong _memberId;
+    private readonly RaftEngineOptions _engine;
+    private readonly ClusterStateClient _state;
+    private readonly PeerClient _client;
+    private readonly Task _registered;
     private readonly ILogger _logger;
     private readonly string _silo;
     private readonly IPEndPoint _endpoint;
@@ -26,15 +32,25 @@ internal sealed partial class RaftMembershipTable : IMembershipTable
     private bool _hasFailedWhileStopping;
 
     public RaftMembershipTable(
-        RaftMember member, ILocalSiloDetails silo, IOptions<ClusterMembershipOptions> options, IHostApplicationLifetime lifetime, ILogger<RaftEngine> logger)
+        ulong memberId,
+        RaftEngineOptions engine,
+        ClusterStateClient state,
+        ClusterView view,
+        PeerClient client,
+        Task registered,
+        ILocalSiloDetails silo,
+        IOptions<ClusterMembershipOptions> options,
+        IHostApplicationLifetime lifetime,
+        ILogger logger)
     {
-        (_member, _stopping, _logger) = (member, lifetime.ApplicationStopping, logger);
-        member.Silo = _silo = silo.SiloAddress.ToParsableString();
+        (_memberId, _engine, _state, _client, _registered) = (memberId, engine, state, client, registered);
+        (_stopping, _logger) = (lifetime.ApplicationStopping, logger);
+        _silo = silo.SiloAddress.ToParsableString();
         _endpoint = silo.SiloAddress.Endpoint;
 
         // A member of another release may not learn of changes from the log. Placing an application's grains needs them without delay.
-        options.Value.UseLivenessGossip &= member.Options.FailsOverGrains
-            || member.View.Known.Members.Any(row => row.HasStarted() && row.Release != member.Options.Release);
+        options.Value.UseLivenessGossip &= engine.FailsOverGrains
+            || view.Known.Members.Any(row => row.HasStarted() && row.Release != engine.Release);
 
         // Orleans retries each status update of a stopping silo for as long as it would retry a join, and ignores the host's shutdown timeout.
         _stopping.Register(() => options.Value.MaxJoinAttemptTime = TimeSpan.FromMilliseconds(100));
@@ -45,8 +61,8 @@ internal sealed partial class RaftMembershipTable : IMembershipTable
     public async Task InitializeMembershipTableAsync(bool tryInitTableVersion, CancellationToken cancellationToken)
     {
         // A process that the cluster refuses must not retire the member's silo.
-        await _member.Registered.WaitAsync(cancellationToken);
-        while (_member.Options.FailsOverGrains)
+        await _registered.WaitAsync(cancellationToken);
+        while (_engine.FailsOverGrains)
         {
             try
             {
@@ -60,9 +76,10 @@ internal sealed partial class RaftMembershipTable : IMembershipTable
         }
     }
 
-    public Task DeleteMembershipTableEntries(string clusterId) => Run(timeout => _member.State.Change(static (next, _) => next.Silos.Clear(), timeout));
+    public Task DeleteMembershipTableEntries(string clusterId) =>
+        Run(timeout => _state.Change(static (next, _) => next.Silos.Clear(), timeout));
 
-    public Task CleanupDefunctSiloEntries(DateTimeOffset beforeDate) => Run(timeout => _member.State.Change(
+    public Task CleanupDefunctSiloEntries(DateTimeOffset beforeDate) => Run(timeout => _state.Change(
         (next, _) => next.Silos.Where(row => row.Status == (int)SiloStatus.Dead && row.ChangedAt < beforeDate.UtcTicks).ToList().ForEach(row => next.Silos.Remove(row)), timeout));
 
     public Task<MembershipTableData> ReadRow(SiloAddress key) => Read(row => row.Address == key.ToParsableString());
@@ -103,7 +120,7 @@ internal sealed partial class RaftMembershipTable : IMembershipTable
 
     private async Task<MembershipTableData> Read(Func<SiloRow, bool> isWanted)
     {
-        var state = (await Run(_member.State.Read)).Cluster;
+        var state = (await Run(_state.Read)).Cluster;
         return new MembershipTableData(
             [.. state.Silos.Where(isWanted).Select(static row => Tuple.Create(Decode(row), Etag(row.Version)))], new TableVersion(state.SiloTableVersion, Etag(state.SiloTableVersion)));
     }
@@ -113,7 +130,7 @@ internal sealed partial class RaftMembershipTable : IMembershipTable
     {
         var address = entry.SiloAddress.ToParsableString();
         var isWritten = false;
-        await Run(timeout => _member.State.Change(
+        await Run(timeout => _state.Change(
             (next, current) =>
             {
                 var row = next.Silos.FirstOrDefault(row => row.Address == address);
@@ -126,7 +143,7 @@ internal sealed partial class RaftMembershipTable : IMembershipTable
                 {
                     if (row is null)
                     {
-                        next.Silos.Add(row = new SiloRow { Address = address, MemberId = _member.Id });
+                        next.Silos.Add(row = new SiloRow { Address = address, MemberId = _memberId });
                     }
 
                     Encode(entry, row);
@@ -161,15 +178,17 @@ internal sealed partial class RaftMembershipTable : IMembershipTable
     // If its member responds neither to this one nor to the leader, it is at worst cut off, and starts a new silo when it returns.
     private async Task RetireDeadSilos(CancellationToken cancellationToken)
     {
-        var times = _member.Options.Times;
-        for (var start = Stopwatch.GetTimestamp(); ; await Task.Delay(times.HeartbeatInterval, cancellationToken))
+        var (times, clock) = (_engine.Times, _engine.Clock);
+        for (var start = clock.GetTimestamp(); ; await Task.Delay(times.HeartbeatInterval, clock, cancellationToken))
         {
-            var current = await _member.State.Read();
+            var current = await _state.Read();
             var silos = await Task.WhenAll(current.Cluster.Silos.Where(row => row.Status != (int)SiloStatus.Dead && row.Address != _silo).Select(async row =>
-                (row.Address, row.MemberId, Running: row.MemberId == _member.Id ? _silo : (await _member.Client.StatusOf(row.MemberId, cancellationToken))?.Silo)));
+                (row.Address, row.MemberId,
+                    Running: row.MemberId == _memberId ? _silo : (await _client.StatusOf(row.MemberId, cancellationToken))?.Silo)));
             var dead = silos.Where(silo => silo.Running is null ? !current.Active.Contains(silo.MemberId) : silo.Running != silo.Address).Select(static silo => silo.Address).ToHashSet();
-            await _member.State.Change((next, _) => next.RetireSilos(row => dead.Contains(row.Address)));
-            if (silos.All(silo => silo.Running is not null || dead.Contains(silo.Address)) || Stopwatch.GetElapsedTime(start) > 2 * times.LeaseTime)
+            await _state.Change((next, _) => next.RetireSilos(row => dead.Contains(row.Address)));
+            if (silos.All(silo => silo.Running is not null || dead.Contains(silo.Address))
+                || clock.GetElapsedTime(start) > 2 * times.LeaseTime)
             {
                 return;
             }

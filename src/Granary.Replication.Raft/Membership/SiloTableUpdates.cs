@@ -1,3 +1,4 @@
+using Granary.Replication.Raft.State;
 using Microsoft.Extensions.Hosting;
 using Orleans.Runtime;
 

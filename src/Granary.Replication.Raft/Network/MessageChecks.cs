@@ -1,5 +1,4 @@
 using Google.Protobuf;
-using Granary.Replication.Raft.Records;
 using Granary.Replication.Raft.Storage;
 using Granary.Replication.Raft.Wire;
 

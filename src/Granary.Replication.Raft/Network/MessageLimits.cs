@@ -1,3 +1,4 @@
+using Granary.Replication.Raft.Startup;
 using Granary.Replication.Raft.Wire;
 
 namespace Granary.Replication.Raft.Network;

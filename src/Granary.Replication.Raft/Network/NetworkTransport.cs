@@ -1,5 +1,5 @@
 using System.Collections.Concurrent;
-using Granary.Replication.Raft.Records;
+using Granary.Replication.Raft.State;
 using Granary.Replication.Raft.Transport;
 using Granary.Replication.Raft.Wire;
 

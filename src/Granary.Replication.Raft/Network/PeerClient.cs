@@ -1,4 +1,5 @@
 using System.Collections.Concurrent;
+using Granary.Replication.Raft.Startup;
 using Granary.Replication.Raft.Wire;
 using Microsoft.Extensions.Logging;
 

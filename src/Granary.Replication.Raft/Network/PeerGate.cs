@@ -1,5 +1,6 @@
 using System.Collections.Concurrent;
-using Granary.Replication.Raft.Membership;
+using Granary.Replication.Raft.Startup;
+using Granary.Replication.Raft.State;
 using Granary.Replication.Raft.Wire;
 
 namespace Granary.Replication.Raft.Network;

@@ -1,4 +1,5 @@
 using System.Net.Sockets;
+using Granary.Replication.Raft.Startup;
 using Granary.Replication.Raft.Wire;
 using Microsoft.Extensions.Logging;
 

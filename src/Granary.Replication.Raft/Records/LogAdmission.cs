@@ -1,5 +1,7 @@
+using Granary.Replication.Raft.Startup;
 using Granary.Replication.Raft.Storage;
 using Granary.Replication.Raft.Transport;
+using Granary.Replication.Raft.Wire;
 
 namespace Granary.Replication.Raft.Records;
 
@@ -24,6 +26,9 @@ internal sealed class LogAdmission(RaftLog log, RaftEngineOptions options)
         get => _isJoining;
         set => _isJoining = value;
     }
+
+    /// <summary>What this member reports about its log; null if it is not a witness.</summary>
+    public WitnessLog? WitnessLog => options.IsWitness ? new() { Bytes = log.SizeBytes, LimitBytes = options.WitnessLogBytes } : null;
 
     // The leader stops at a witness's limit by itself, at most one record late. A leader of an earlier release does not.
     private long MaxBytes => options.IsWitness

@@ -2,6 +2,10 @@ using Granary.Log;
 using Granary.Mvcc;
 using Granary.Replication.Engines;
 using Granary.Replication.Raft.Membership;
+using Granary.Replication.Raft.Snapshots;
+using Granary.Replication.Raft.Startup;
+using Granary.Replication.Raft.State;
+using Granary.Replication.Raft.Storage;
 using Granary.Replication.Roles;
 using Granary.Storage.Replicas;
 using Microsoft.Extensions.Logging;
@@ -9,9 +13,22 @@ using Microsoft.Extensions.Logging;
 namespace Granary.Replication.Raft.Records;
 
 /// <summary>Connects a member's replica to its Raft node: it applies the published entries, and takes over when the node is elected.</summary>
-internal sealed partial class RaftLogEngine(RaftMember member, Replica replica, Follower follower, KnownLeader known, ILogger logger) : ILogEngine
+internal sealed partial class RaftLogEngine(
+    RaftOptions options,
+    RaftLog log,
+    ClusterView view,
+    LeaderNews news,
+    EngineOutcome outcome,
+    Leadership leadership,
+    ReplicaFetcher fetcher,
+    LogAdmission admission,
+    WitnessLogs witnesses,
+    Replica replica,
+    Follower follower,
+    KnownLeader known,
+    ILogger logger) : ILogEngine
 {
-    private readonly EntryReplay _replay = new(member.Log, follower);
+    private readonly EntryReplay _replay = new(log, follower);
     private readonly LastTime _notified = new();
     private volatile bool _isLearner;
     private bool _isFollowing;
@@ -20,23 +37,21 @@ internal sealed partial class RaftLogEngine(RaftMember member, Replica replica, 
 
     public IRecordRelay? Relay => null;
 
-    private ClusterTimes Times => member.Options.Times;
-
     public void Start(Candidate candidate)
     {
-        _isLearner = member.Self?.IsLearner is true;
-        member.Admission.IsJoining = false;
+        _isLearner = view.Known.Find(options.MemberId)?.IsLearner is true;
+        admission.IsJoining = false;
     }
 
     /// <summary>Applies what is published now, before the role loop starts.</summary>
     public void CatchUp(CancellationToken cancellationToken)
     {
-        for (var through = member.News.ApplicableIndex; _replay.Index < through && _replay.Step(through) is null;)
+        for (var through = news.ApplicableIndex; _replay.Index < through && _replay.Step(through) is null;)
         {
             cancellationToken.ThrowIfCancellationRequested();
         }
 
-        member.Admission.IsJoining = true;
+        admission.IsJoining = true;
     }
 
     public ILeaderTerm FollowUntilElected(CancellationToken cancellationToken)
@@ -44,35 +59,36 @@ internal sealed partial class RaftLogEngine(RaftMember member, Replica replica, 
         while (true)
         {
             cancellationToken.ThrowIfCancellationRequested();
-            member.Outcome.ThrowIfFailed();
-            if (member.Fetcher.HasCopy)
+            outcome.ThrowIfFailed();
+            if (fetcher.HasCopy)
             {
-                member.Leadership.LastReady.Forget();
-                member.Fetcher.Load(follower, cancellationToken);
+                leadership.LastReady.Forget();
+                fetcher.Load(follower, cancellationToken);
             }
 
-            var seat = member.Leadership.Seat;
-            var through = member.News.ApplicableIndex;
+            var seat = leadership.Seat;
+            var through = news.ApplicableIndex;
             if (_replay.Index < through && _replay.Step(through) is { } needed)
             {
-                member.Fetcher.Require(needed, member.News.Leader.MemberId);
-                member.Leadership.LastReady.Forget();
-                member.News.Wait(Times.HeartbeatInterval, cancellationToken);
+                fetcher.Require(needed, news.Leader.MemberId);
+                leadership.LastReady.Forget();
+                news.Wait(options.Times.HeartbeatInterval, cancellationToken);
                 continue;
             }
 
-            member.Leadership.LastReady.Note();
+            leadership.LastReady.Note();
             if (seat is not null && _replay.Index >= seat.StartIndex && seat.TryClaim())
             {
                 _isFollowing = false;
                 Log.Leads(logger, seat.Term.Number);
-                return new Term(member, seat, replica);
+                return new Term(seat, leadership, outcome, lost =>
+                    new RaftRecordLog(seat.Term, news, witnesses, replica.State.AppliedIndex, log.MaxPayloadBytes, lost));
             }
 
             TrackLeader();
             if (_replay.Index >= through && !follower.CleanUp())
             {
-                member.News.Wait(Times.HeartbeatInterval, cancellationToken);
+                news.Wait(options.Times.HeartbeatInterval, cancellationToken);
             }
         }
     }
@@ -86,24 +102,24 @@ internal sealed partial class RaftLogEngine(RaftMember member, Replica replica, 
         }
     }
 
-    public void Dispose() => member.Leadership.StopServing();
+    public void Dispose() => leadership.StopServing();
 
     // The record that starts a term names its leader. That member has published its silo before.
     private void TrackLeader()
     {
-        var (state, contact) = (replica.State, member.News.Leader);
-        var isCurrent = state.Term == contact.Term && contact.Term == member.Log.Term && !contact.HasResigned;
+        var (state, contact) = (replica.State, news.Leader);
+        var isCurrent = state.Term == contact.Term && contact.Term == log.Term && !contact.HasResigned;
         if (_isFollowing && (!isCurrent || known.Leader.Term != state.Term))
         {
             _isFollowing = false;
             known.End();
         }
 
-        if (!_isFollowing && isCurrent && member.View.Known.Find(state.MemberId) is { } leader)
+        if (!_isFollowing && isCurrent && view.Known.Find(state.MemberId) is { } leader)
         {
             _isFollowing = true;
             known.Begin(state.Term, state.LeaderId, leader.Id, leader.Silo, isOwn: false);
-            if (member.News.LastRequest.IsWithin(Times.HeartbeatInterval))
+            if (news.LastRequest.IsWithin(options.Times.HeartbeatInterval))
             {
                 known.LastHeartbeat.Note();
             }
@@ -112,17 +128,18 @@ internal sealed partial class RaftLogEngine(RaftMember member, Replica replica, 
             Log.Follows(logger, leader.Process, state.Term);
         }
 
-        if (!_notified.IsWithin(Times.HeartbeatInterval / 4))
+        if (!_notified.IsWithin(options.Times.HeartbeatInterval / 4))
         {
             _notified.Note();
-            _isLearner = member.Self?.IsLearner is true;
+            _isLearner = view.Known.Find(options.MemberId)?.IsLearner is true;
             known.NotifyChanged();
         }
     }
 
-    private sealed class Term(RaftMember member, LeaderSeat seat, Replica replica) : ILeaderTerm
+    private sealed class Term(LeaderSeat seat, Leadership leadership, EngineOutcome outcome, Func<CancellationToken, IRecordLog> openLog)
+        : ILeaderTerm
     {
-        private readonly CancellationTokenSource _lost = CancellationTokenSource.CreateLinkedTokenSource(seat.Term.Lost, member.Outcome.Ended);
+        private readonly CancellationTokenSource _lost = CancellationTokenSource.CreateLinkedTokenSource(seat.Term.Lost, outcome.Ended);
         private bool _isDisposed;
 
         public long Number => seat.Term.Number;
@@ -131,7 +148,7 @@ internal sealed partial class RaftLogEngine(RaftMember member, Replica replica, 
 
         public bool IsDeposed => _lost.IsCancellationRequested && LostReason is null;
 
-        public string? LostReason => member.Outcome.Failure;
+        public string? LostReason => outcome.Failure;
 
         public ulong Successor { get; set; }
 
@@ -140,9 +157,7 @@ internal sealed partial class RaftLogEngine(RaftMember member, Replica replica, 
             // A term is claimed only after its predecessors' records are applied.
         }
 
-        public IRecordLog OpenLog() =>
-            new RaftRecordLog(
-                seat.Term, member.News, member.Witnesses, replica.State.AppliedIndex, member.Log.MaxPayloadBytes, _lost.Token);
+        public IRecordLog OpenLog() => openLog(_lost.Token);
 
         public void CancelAppendsAfter(TimeSpan time) => _lost.CancelAfter(time);
 
@@ -152,7 +167,7 @@ internal sealed partial class RaftLogEngine(RaftMember member, Replica replica, 
             if (!Interlocked.Exchange(ref _isDisposed, true))
             {
                 _lost.Cancel();
-                member.Leadership.Release(seat, Successor).GetAwaiter().GetResult();
+                leadership.Release(seat, Successor).GetAwaiter().GetResult();
             }
         }
     }

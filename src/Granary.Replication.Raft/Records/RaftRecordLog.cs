@@ -2,6 +2,8 @@ using System.Buffers;
 using Granary.Log;
 using Granary.Mvcc.Errors;
 using Granary.Replication.Raft.Consensus;
+using Granary.Replication.Raft.State;
+using Granary.Replication.Raft.Storage;
 using Granary.Storage.Replicas;
 
 namespace Granary.Replication.Raft.Records;

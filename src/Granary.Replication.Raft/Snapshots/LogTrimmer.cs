@@ -1,5 +1,7 @@
 using Google.Protobuf;
-using Granary.Replication.Raft.Records;
+using Granary.Replication.Raft.Startup;
+using Granary.Replication.Raft.State;
+using Granary.Replication.Raft.Storage;
 using Granary.Storage.Stores;
 
 namespace Granary.Replication.Raft.Snapshots;
@@ -9,7 +11,7 @@ namespace Granary.Replication.Raft.Snapshots;
 /// Entries for a lagging member are kept up to a limit. It is higher during a snapshot transfer, which would otherwise repeat.
 /// A witness has no snapshot to offer instead, so it also keeps every entry that too few full voters have; see <see cref="WitnessLogs"/>.
 /// </remarks>
-internal sealed class LogTrimmer(RaftMember member)
+internal sealed class LogTrimmer(RaftEngineOptions options, RaftLog log, LeaderNews news, StoredReplica stored, ReplicaSender sender)
 {
     private const int ExtendedLimit = 4;
 
@@ -20,10 +22,9 @@ internal sealed class LogTrimmer(RaftMember member)
     private bool _isFlushRequested;
 
     // What a witness keeps by choice, as for a learner, stays well below the size at which it warns.
-    private long UsualLimit =>
-        Math.Min(member.Options.LogBytes, member.Options.IsWitness ? member.Options.WitnessLogBytes / 4 : long.MaxValue);
+    private long UsualLimit => Math.Min(options.LogBytes, options.IsWitness ? options.WitnessLogBytes / 4 : long.MaxValue);
 
-    private long Limit => UsualLimit * (member.Sender.IsInUse ? ExtendedLimit : 1);
+    private long Limit => UsualLimit * (sender.IsInUse ? ExtendedLimit : 1);
 
     public void RequestFlush() => Volatile.Write(ref _isFlushRequested, true);
 
@@ -36,11 +37,11 @@ internal sealed class LogTrimmer(RaftMember member)
             if (Interlocked.Exchange(ref _isFlushRequested, false) || _bytesSinceCheckpoint > UsualLimit / 2)
             {
                 // The replica has applied everything up to this base, so the flush covers it.
-                var trimmed = member.Log.Base;
+                var trimmed = log.Base;
                 if (await Task.Factory.StartNew(TryFlush, CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default))
                 {
                     _bytesSinceCheckpoint = 0;
-                    await member.Log.Checkpoint(trimmed).WaitAsync(stopping);
+                    await log.Checkpoint(trimmed).WaitAsync(stopping);
                 }
             }
         }
@@ -50,7 +51,7 @@ internal sealed class LogTrimmer(RaftMember member)
     {
         try
         {
-            member.Stored.Flush();
+            stored.Flush();
             return true;
         }
         catch (StoreFullException)
@@ -62,12 +63,12 @@ internal sealed class LogTrimmer(RaftMember member)
 
     private void Trim()
     {
-        var (log, limit, replicated) = (member.Log, Limit, member.News.Publication.ReplicatedIndex);
+        var (limit, replicated) = (Limit, news.Publication.ReplicatedIndex);
         var (last, size) = (log.Base, log.SizeBytes);
-        var applied = member.Options.IsWitness ? long.MaxValue : member.Stored.Replica?.State.AppliedIndex ?? StoredReplica.Nothing;
+        var applied = options.IsWitness ? long.MaxValue : stored.Replica?.State.AppliedIndex ?? StoredReplica.Nothing;
 
         // A leader of an earlier release publishes no secured index.
-        var dispensable = member.Options.IsWitness ? Math.Max(replicated, member.News.Publication.SecuredIndex) : long.MaxValue;
+        var dispensable = options.IsWitness ? Math.Max(replicated, news.Publication.SecuredIndex) : long.MaxValue;
         var through = Math.Min(size > limit ? dispensable : replicated, log.CommitIndex);
         if (through <= last.Index)
         {

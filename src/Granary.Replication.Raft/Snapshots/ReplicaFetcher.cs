@@ -1,10 +1,11 @@
-using System.Diagnostics;
 using System.Runtime.CompilerServices;
 using Granary.Mvcc;
 using Granary.Replication.Engines;
-using Granary.Replication.Raft.Consensus;
-using Granary.Replication.Raft.Records;
+using Granary.Replication.Raft.Network;
+using Granary.Replication.Raft.Startup;
+using Granary.Replication.Raft.State;
 using Granary.Replication.Raft.Storage;
+using Granary.Replication.Raft.Transport;
 using Granary.Replication.Raft.Wire;
 using Granary.Replication.Roles;
 using Granary.Storage.Snapshots;
@@ -15,7 +16,17 @@ namespace Granary.Replication.Raft.Snapshots;
 
 /// <summary>Fetches a copy of another member's replica when the log does not continue from this one, and loads it into the store.</summary>
 /// <remarks>A replica holds only committed records, so any member's copy will do if it reaches the log's base.</remarks>
-internal sealed partial class ReplicaFetcher(RaftMember member, SnapshotSpool spool, ILogger logger) : ISnapshotFetcher
+internal sealed partial class ReplicaFetcher(
+    ulong memberId,
+    RaftEngineOptions options,
+    StoredReplica stored,
+    SnapshotSpool spool,
+    LogTrimmer trimmer,
+    PeerClient client,
+    ClusterView view,
+    LeaderNews news,
+    EngineOutcome outcome,
+    ILogger logger) : ISnapshotFetcher
 {
     // A source that has failed this often in a row is abandoned for another one.
     private const int MaxAttempts = 10;
@@ -39,20 +50,20 @@ internal sealed partial class ReplicaFetcher(RaftMember member, SnapshotSpool sp
     public bool Require(long record, ulong source)
     {
         // The store is read last: it takes the copy's place before the copy is deleted.
-        if (member.Options.IsWitness || spool.LastRecord >= record || member.Stored.Durable >= record)
+        if (options.IsWitness || spool.LastRecord >= record || stored.Durable >= record)
         {
             return true;
         }
 
         lock (_gate)
         {
-            if (member.Stored.Replica?.State.AppliedIndex >= record)
+            if (stored.Replica?.State.AppliedIndex >= record)
             {
-                member.Trimmer.RequestFlush();
+                trimmer.RequestFlush();
             }
             else if (_fetching.IsCompleted)
             {
-                _fetching = member.Outcome.Run(stopping => Fetch(record, source, stopping));
+                _fetching = outcome.Run(stopping => Fetch(record, source, stopping));
             }
         }
 
@@ -64,7 +75,7 @@ internal sealed partial class ReplicaFetcher(RaftMember member, SnapshotSpool sp
     {
         try
         {
-            Load(member.Stored.Durable, fill => fill(store), cancellationToken);
+            Load(stored.Durable, fill => fill(store), cancellationToken);
         }
         catch (InvalidDataException exception)
         {
@@ -92,20 +103,20 @@ internal sealed partial class ReplicaFetcher(RaftMember member, SnapshotSpool sp
         if (lastRecord <= current)
         {
             // The copy may be what has acknowledged the log's base, so the store must have those records before it is deleted.
-            member.Stored.Replica?.Flush();
+            stored.Replica?.Flush();
             return;
         }
 
-        var (start, logged) = (Stopwatch.GetTimestamp(), new LastTime());
-        member.Stored.Durable = StoredReplica.Nothing;
+        var (start, logged) = (options.Clock.GetTimestamp(), new LastTime());
+        stored.Durable = StoredReplica.Nothing;
         replace(store => ReplicaCopy.Fill(store, chunks.Select((chunk, number) =>
         {
             cancellationToken.ThrowIfCancellationRequested();
             Report(logged, () => Log.Loading(logger, lastRecord, number));
             return chunk;
         })));
-        member.Stored.Durable = lastRecord;
-        Log.Loaded(logger, lastRecord, Stopwatch.GetElapsedTime(start).TotalSeconds);
+        stored.Durable = lastRecord;
+        Log.Loaded(logger, lastRecord, options.Clock.GetElapsedTime(start).TotalSeconds);
     });
 
     private static void Report(LastTime logged, Action log)
@@ -119,14 +130,14 @@ internal sealed partial class ReplicaFetcher(RaftMember member, SnapshotSpool sp
 
     private async Task Fetch(long record, ulong preferred, CancellationToken stopping)
     {
-        var others = member.View.Latest.Members.Where(static row => !row.IsWitness).Select(static row => row.Id);
-        foreach (var source in others.Prepend(preferred).Distinct().Where(id => id != member.Id && id != 0))
+        var others = view.Latest.Members.Where(static row => !row.IsWitness).Select(static row => row.Id);
+        foreach (var source in others.Prepend(preferred).Distinct().Where(id => id != memberId && id != 0))
         {
             try
             {
                 if (await spool.Write(Receive(source, record, stopping)))
                 {
-                    member.News.Wake();
+                    news.Wake();
                     return;
                 }
             }
@@ -146,7 +157,7 @@ internal sealed partial class ReplicaFetcher(RaftMember member, SnapshotSpool sp
         var (logged, bytes) = (new LastTime(), 0L);
         for (var failures = 0; failures < (request.Number == 0 ? 1 : MaxAttempts);)
         {
-            var response = await member.Client.TryCall(source, new PeerRequest { Chunk = request }, ChunkTimeout, stopping);
+            var response = await client.TryCall(source, new PeerRequest { Chunk = request }, ChunkTimeout, stopping);
             if (response is { Chunk: null })
             {
                 break;

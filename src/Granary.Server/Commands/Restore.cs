@@ -1,6 +1,6 @@
 using Granary.Hosting.Configuration;
 using Granary.Hosting.Data;
-using Granary.Replication.Raft.Startup;
+using Granary.Replication.Raft;
 using Granary.Storage.Snapshots;
 using Granary.Storage.Stores.Rocks;
 

@@ -1,4 +1,5 @@
 using Granary.Replication.Raft.Consensus;
+using Granary.Replication.Raft.Startup;
 using Granary.Replication.Raft.Storage;
 using Granary.Replication.Raft.Transport;
 using Microsoft.Extensions.Logging.Abstractions;

@@ -1,7 +1,6 @@
 using System.Diagnostics;
 using Granary.Mvcc.Errors;
 using Granary.Replication.Engines;
-using Granary.Replication.Raft;
 using Granary.Replication.Raft.Storage;
 
 namespace Granary.Raft.Tests.Simulation;

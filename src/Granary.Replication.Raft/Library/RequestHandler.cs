@@ -1,9 +1,9 @@
 using System.Diagnostics.CodeAnalysis;
-using Granary.Replication.Raft.Library;
+using Granary.Replication.Raft.Startup;
 using Granary.Replication.Raft.Storage;
 using Granary.Replication.Raft.Transport;
 
-namespace Granary.Replication.Raft.Consensus;
+namespace Granary.Replication.Raft.Library;
 
 /// <summary>Handles the requests of other members. It keeps this member's vote promise, and passes the library only the requests that it handles correctly.</summary>
 [SuppressMessage("Design", "CA1001", Justification = "Requests may still arrive after the node has stopped, and the semaphore has no wait handle.")]

@@ -1,6 +1,6 @@
 using Granary.Replication.Raft.Storage;
 
-namespace Granary.Replication.Raft.Consensus;
+namespace Granary.Replication.Raft.Transport;
 
 /// <summary>Brings the state machine past entries that the leader has trimmed. The state travels outside Raft.</summary>
 /// <remarks>

@@ -1,10 +1,9 @@
 using System.Buffers.Binary;
 using Google.Protobuf;
-using Granary.Replication.Raft.Storage;
 using Granary.Replication.Raft.Wire;
 using Granary.Storage.Replicas;
 
-namespace Granary.Replication.Raft.Records;
+namespace Granary.Replication.Raft.Storage;
 
 /// <summary>The payloads of data entries: a group of log records, or a new cluster state. An empty payload is neither.</summary>
 /// <remarks>Raft's indexes also count its own entries, so a group names the indexes of its records. Each record follows with its length.</remarks>

@@ -1,6 +1,6 @@
 using Granary.Replication.Engines;
 
-namespace Granary.Replication.Raft;
+namespace Granary.Replication.Raft.State;
 
 /// <summary>The events that end an engine's useful life. Only the first failure is kept.</summary>
 internal sealed class EngineOutcome : IDisposable

@@ -1,9 +1,9 @@
 using Google.Protobuf;
 using Granary.Mvcc;
 using Granary.Replication.Engines;
-using Granary.Replication.Raft.Membership;
 using Granary.Replication.Raft.Network;
-using Granary.Replication.Raft.Records;
+using Granary.Replication.Raft.Startup;
+using Granary.Replication.Raft.State;
 using Granary.Replication.Raft.Storage;
 using Granary.Replication.Raft.Wire;
 using Granary.Storage.Replicas;
@@ -11,7 +11,7 @@ using Granary.Storage.Snapshots;
 using Granary.Storage.Stores;
 using Microsoft.Extensions.Logging;
 
-namespace Granary.Replication.Raft.Startup;
+namespace Granary.Replication.Raft;
 
 /// <summary>The ways in which a data directory becomes that of a member: by founding a cluster, by joining one, or by growing from a single server.</summary>
 public static partial class Founding

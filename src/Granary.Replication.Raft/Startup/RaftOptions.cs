@@ -1,7 +1,7 @@
 using Granary.Replication.Engines;
 using Granary.Replication.Roles;
 
-namespace Granary.Replication.Raft.Consensus;
+namespace Granary.Replication.Raft.Startup;
 
 /// <summary>The settings of one member.</summary>
 /// <param name="MemberId">This member's ID, which is not 0.</param>
@@ -20,6 +20,6 @@ public sealed record RaftOptions(ulong MemberId, ClusterTimes Times)
     /// <summary>The election timeout of this member's previous process, whose promise may still be in force.</summary>
     public TimeSpan PreviousElectionTimeout { get; init; }
 
-    /// <summary>The clock of the leader lease, which must keep running while the machine is suspended.</summary>
+    /// <summary>The clock of the leader lease and the timeouts. It must keep running while the machine is suspended.</summary>
     public TimeProvider Clock { get; init; } = BootClock.Instance;
 }

@@ -1,4 +1,4 @@
-namespace Granary.Replication.Raft.Consensus;
+namespace Granary.Replication.Raft.Library;
 
 /// <summary>
 /// The follower's side of the leader lease: after each request from a leader, it votes for no candidate, itself included, for one election timeout.

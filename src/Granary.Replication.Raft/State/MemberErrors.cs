@@ -1,4 +1,6 @@
-namespace Granary.Replication.Raft.Membership;
+using Granary.Replication.Raft.Startup;
+
+namespace Granary.Replication.Raft.State;
 
 /// <summary>The messages for a process that the cluster does not accept. Each names the way back.</summary>
 internal static class MemberErrors

@@ -1,10 +1,9 @@
 using System.Net;
 using Granary.Log.Segments;
 using Granary.Replication.Engines;
-using Granary.Replication.Raft.Network;
-using Granary.Replication.Raft.Startup;
+using Granary.Replication.Roles;
 
-namespace Granary.Replication.Raft;
+namespace Granary.Replication.Raft.Startup;
 
 /// <summary>The settings of one member of a Raft cluster.</summary>
 public sealed record RaftEngineOptions
@@ -33,6 +32,9 @@ public sealed record RaftEngineOptions
     public string Release { get; init; } = "";
 
     public ClusterTimes Times { get; init; } = new();
+
+    /// <inheritdoc cref="RaftOptions.Clock"/>
+    public TimeProvider Clock { get; init; } = BootClock.Instance;
 
     /// <summary>Whether the first start joins a running cluster, instead of founding one.</summary>
     public bool IsJoining { get; init; }

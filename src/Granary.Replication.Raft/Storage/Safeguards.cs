@@ -1,4 +1,4 @@
-namespace Granary.Replication.Raft;
+namespace Granary.Replication.Raft.Storage;
 
 /// <summary>
 /// The safety rules that this project adds to the consensus library. All are always in force. Only tests disable one, to show that their checks notice.

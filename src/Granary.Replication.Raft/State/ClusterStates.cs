@@ -2,7 +2,7 @@ using Granary.Replication.Engines;
 using Granary.Replication.Raft.Wire;
 using Orleans.Runtime;
 
-namespace Granary.Replication.Raft.Membership;
+namespace Granary.Replication.Raft.State;
 
 /// <summary>Queries and edits of a <see cref="ClusterState"/>.</summary>
 internal static class ClusterStates

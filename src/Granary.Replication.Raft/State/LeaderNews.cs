@@ -2,18 +2,18 @@ using Granary.Replication.Raft.Storage;
 using Granary.Replication.Raft.Wire;
 using Granary.Replication.Roles;
 
-namespace Granary.Replication.Raft.Records;
+namespace Granary.Replication.Raft.State;
 
 /// <summary>What this member knows from the current leader, which may be itself: which entries are published, and when it was last heard. It is thread-safe.</summary>
 /// <remarks>
 /// A follower applies an entry only after the leader has, although it may know earlier that the entry is committed. Otherwise a read at the leader, which
 /// waits for nothing, could return an older state than an earlier read at the follower.
 /// </remarks>
-internal sealed class LeaderNews(RaftLog log) : IDisposable
+internal sealed class LeaderNews(RaftLog log)
 {
     private readonly Lock _gate = new();
     private readonly Signal _published = new();
-    private readonly ManualResetEventSlim _arrived = new(initialState: false, spinCount: 0);
+    private readonly Signal _arrived = new();
     private volatile Publication _publication = new() { Last = new Position() };
     private volatile Contact _contact = new(0, 0, HasResigned: false);
 
@@ -34,6 +34,9 @@ internal sealed class LeaderNews(RaftLog log) : IDisposable
 
     /// <summary>When this member's log last matched that leader's.</summary>
     public LastTime LastMatch { get; } = new();
+
+    /// <summary>Receives the term of each request from a leader.</summary>
+    public Action<long>? OnRequest { get; set; }
 
     /// <summary>Records that entries are published. All indexes only increase.</summary>
     public void Publish(long index, long term, long replicatedIndex = 0, long securedIndex = 0)
@@ -71,6 +74,8 @@ internal sealed class LeaderNews(RaftLog log) : IDisposable
                 LastRequest.Note();
             }
         }
+
+        OnRequest?.Invoke(term);
     }
 
     /// <summary>Commits the published entries that this log has, and wakes the thread that applies them.</summary>
@@ -82,16 +87,10 @@ internal sealed class LeaderNews(RaftLog log) : IDisposable
         Wake();
     }
 
-    public void Wake() => _arrived.Set();
+    public void Wake() => _arrived.Notify();
 
     /// <summary>Blocks until there may be news. Only one thread may wait.</summary>
-    public void Wait(TimeSpan timeout, CancellationToken cancellationToken)
-    {
-        _arrived.Wait(timeout, cancellationToken);
-        _arrived.Reset();
-    }
-
-    public void Dispose() => _arrived.Dispose();
+    public void Wait(TimeSpan timeout, CancellationToken cancellationToken) => _arrived.Wait(timeout, cancellationToken);
 
     public sealed record Contact(ulong MemberId, long Term, bool HasResigned);
 }

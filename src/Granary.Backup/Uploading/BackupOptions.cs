@@ -1,7 +1,7 @@
 using Granary.Backup.Format;
 using Granary.Backup.Targets;
 
-namespace Granary.Backup;
+namespace Granary.Backup.Uploading;
 
 /// <summary>The settings of a server's continuous backup.</summary>
 public sealed record BackupOptions

@@ -1,8 +1,7 @@
 using Granary.Replication.Raft.Wire;
-using Granary.Replication.Roles;
 using Microsoft.Extensions.Logging;
 
-namespace Granary.Replication.Raft.Records;
+namespace Granary.Replication.Raft.State;
 
 /// <summary>How full the witnesses' logs are, as they report it with each response. It is thread-safe.</summary>
 /// <remarks>
@@ -10,8 +9,9 @@ namespace Granary.Replication.Raft.Records;
 /// log is full. If it proposed them instead, they would block every later entry, including the one that removes a lost member.
 /// </remarks>
 /// <param name="lifetime">How long a report is valid.</param>
+/// <param name="clock">Measures that time.</param>
 /// <param name="logger">Logs when a log is half full, and when it has shrunk again.</param>
-internal sealed partial class WitnessLogs(TimeSpan lifetime, ILogger logger)
+internal sealed partial class WitnessLogs(TimeSpan lifetime, TimeProvider clock, ILogger logger)
 {
     private readonly Lock _gate = new();
     private readonly Dictionary<ulong, (WitnessLog Log, long Timestamp)> _reports = [];
@@ -41,7 +41,7 @@ internal sealed partial class WitnessLogs(TimeSpan lifetime, ILogger logger)
         lock (_gate)
         {
             wasHalfFull = _reports.TryGetValue(member, out var previous) && IsHalfFull(previous.Log);
-            _reports[member] = (log, BootClock.Instance.GetTimestamp());
+            _reports[member] = (log, clock.GetTimestamp());
         }
 
         if (IsHalfFull(log) && !wasHalfFull)
@@ -67,5 +67,5 @@ internal sealed partial class WitnessLogs(TimeSpan lifetime, ILogger logger)
     private static partial void LogShrunk(ILogger logger, ulong member);
 
     private bool IsValid(KeyValuePair<ulong, (WitnessLog Log, long Timestamp)> report) =>
-        BootClock.Instance.GetElapsedTime(report.Value.Timestamp) < lifetime;
+        clock.GetElapsedTime(report.Value.Timestamp) < lifetime;
 }

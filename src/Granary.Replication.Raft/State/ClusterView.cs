@@ -1,8 +1,7 @@
-using Granary.Replication.Raft.Records;
 using Granary.Replication.Raft.Storage;
 using Granary.Replication.Raft.Wire;
 
-namespace Granary.Replication.Raft.Membership;
+namespace Granary.Replication.Raft.State;
 
 /// <summary>This member's copy of the cluster state. The states that it returns must not be modified. It is thread-safe.</summary>
 internal sealed class ClusterView
