@@ -19,13 +19,9 @@ namespace Granary.Client;
 /// </example>
 public sealed class GranaryClient : IGranaryClient, IDisposable
 {
-    internal static readonly RangeOptions RangeDefaults = new();
-    internal static readonly PutOptions PutDefaults = new();
-    internal static readonly DeleteOptions DeleteDefaults = new();
-
     private readonly ICalls _calls;
     private readonly TimeProvider _time;
-    private readonly TimeProvider _leaseTime;
+    private readonly TimeProvider _electionTimeout;
 
     /// <summary>Creates a gRPC client. It connects on the first call.</summary>
     /// <exception cref="ArgumentException">An option is missing or invalid. The message names it.</exception>
@@ -41,9 +37,12 @@ public sealed class GranaryClient : IGranaryClient, IDisposable
     {
     }
 
-    /// <summary>Creates a client whose leases measure their TTLs with <paramref name="leaseTime"/>, or with <paramref name="time"/> if that is null.</summary>
-    internal GranaryClient(ICalls calls, TimeProvider time, TimeProvider? leaseTime = null) =>
-        (_calls, _time, _leaseTime, Administration) = (calls, time, leaseTime ?? time, new GranaryAdministration(calls));
+    /// <summary>
+    /// Creates a client whose leases measure their TTLs with <paramref name="electionTimeout"/>, or with <paramref name="time"/> if that is
+    /// null.
+    /// </summary>
+    internal GranaryClient(ICalls calls, TimeProvider time, TimeProvider? electionTimeout = null) =>
+        (_calls, _time, _electionTimeout, Administration) = (calls, time, electionTimeout ?? time, new GranaryAdministration(calls));
 
     /// <inheritdoc/>
     public IGranaryAdministration Administration { get; }
@@ -51,13 +50,14 @@ public sealed class GranaryClient : IGranaryClient, IDisposable
     /// <inheritdoc/>
     public async Task<KeyValue?> GetAsync(Bytes key, CancellationToken cancellationToken = default)
     {
-        var response = await _calls.Ask(UnaryMethods.Range, RangeDefaults.Request(key), cancellationToken).ConfigureAwait(false);
+        var response = await _calls.Ask(UnaryMethods.Range, RangeOptions.Default.Request(key), cancellationToken).ConfigureAwait(false);
         return response.Kvs.Count == 0 ? null : KeyValue.Of(response.Kvs[0]);
     }
 
     /// <inheritdoc/>
     public async Task<RangeResult> RangeAsync(KeyRange range, RangeOptions? options = null, CancellationToken cancellationToken = default) =>
-        RangeResult.Of(await _calls.Ask(UnaryMethods.Range, (options ?? RangeDefaults).Request(range), cancellationToken).ConfigureAwait(false));
+        RangeResult.Of(await _calls.Ask(
+            UnaryMethods.Range, (options ?? RangeOptions.Default).Request(range), cancellationToken).ConfigureAwait(false));
 
     /// <inheritdoc/>
     public async IAsyncEnumerable<KeyValue> EnumerateAsync(
@@ -84,11 +84,13 @@ public sealed class GranaryClient : IGranaryClient, IDisposable
 
     /// <inheritdoc/>
     public async Task<PutResult> PutAsync(Bytes key, Bytes value, PutOptions? options = null, CancellationToken cancellationToken = default) =>
-        PutResult.Of(await _calls.Ask(UnaryMethods.Put, (options ?? PutDefaults).Request(key, value), cancellationToken).ConfigureAwait(false));
+        PutResult.Of(await _calls.Ask(
+            UnaryMethods.Put, (options ?? PutOptions.Default).Request(key, value), cancellationToken).ConfigureAwait(false));
 
     /// <inheritdoc/>
     public async Task<DeleteResult> DeleteAsync(KeyRange range, DeleteOptions? options = null, CancellationToken cancellationToken = default) =>
-        DeleteResult.Of(await _calls.Ask(UnaryMethods.DeleteRange, (options ?? DeleteDefaults).Request(range), cancellationToken).ConfigureAwait(false));
+        DeleteResult.Of(await _calls.Ask(
+            UnaryMethods.DeleteRange, (options ?? DeleteOptions.Default).Request(range), cancellationToken).ConfigureAwait(false));
 
     /// <inheritdoc/>
     public Txn Txn() => new(_calls);
@@ -112,7 +114,7 @@ public sealed class GranaryClient : IGranaryClient, IDisposable
     public async Task<GranaryLease> GrantLeaseAsync(TimeSpan timeToLive, CancellationToken cancellationToken = default)
     {
         var (id, granted, sentAt) = await Grant(timeToLive, cancellationToken).ConfigureAwait(false);
-        return new GranaryLease(_calls, _leaseTime, id, granted, sentAt);
+        return new GranaryLease(_calls, _electionTimeout, id, granted, sentAt);
     }
 
     /// <inheritdoc/>
@@ -182,11 +184,11 @@ public sealed class GranaryClient : IGranaryClient, IDisposable
 
         // The client chooses the ID, so the grant can be retried if its response is lost.
         var request = new LeaseGrantRequest { ID = Random.Shared.NextInt64(1, long.MaxValue), TTL = (long)Math.Ceiling(timeToLive.TotalSeconds) };
-        var sentAt = _leaseTime.GetTimestamp();
+        var sentAt = _electionTimeout.GetTimestamp();
         try
         {
             var granted = TimeSpan.FromSeconds((await _calls.Ask(UnaryMethods.LeaseGrant, request, cancellationToken).ConfigureAwait(false)).TTL);
-            if (_leaseTime.GetElapsedTime(sentAt) < granted / 3)
+            if (_electionTimeout.GetElapsedTime(sentAt) < granted / 3)
             {
                 return (request.ID, granted, sentAt);
             }
@@ -197,7 +199,7 @@ public sealed class GranaryClient : IGranaryClient, IDisposable
         }
 
         // The lease may have been granted at any time since the first attempt. A renewal establishes a known start for its TTL.
-        sentAt = _leaseTime.GetTimestamp();
+        sentAt = _electionTimeout.GetTimestamp();
         var renewed = await RenewLeaseAsync(request.ID, cancellationToken).ConfigureAwait(false) ?? throw new LeaseLostException(request.ID);
         return (request.ID, renewed, sentAt);
     }

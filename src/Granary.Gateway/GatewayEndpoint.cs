@@ -56,6 +56,6 @@ internal sealed class GatewayEndpoint
     }
 
     private Task Call(JsonExchange exchange) => _routes.Find(exchange.Http.Request.Path.Value!) is { } method
-        ? new GatewayCall(exchange, method, _pipeline, _options.MaxMessageBytes).Run()
+        ? new JsonAdapter(exchange, method, _pipeline, _options.MaxMessageBytes).Run()
         : exchange.Responder.WriteError(StatusCode.NotFound, "Not Found", isInStream: false);
 }

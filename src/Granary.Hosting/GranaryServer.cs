@@ -1,5 +1,4 @@
 using Granary.Api.Calls;
-using Granary.Hosting.Configuration;
 using Granary.Hosting.Data;
 using Granary.Hosting.Engines;
 using Granary.Hosting.Lifetime;
@@ -7,17 +6,15 @@ using Granary.Hosting.Logging;
 using Granary.Hosting.Membership;
 using Granary.Hosting.OrleansClients;
 using Granary.Hosting.Startup;
-using Granary.Hosting.Tls;
 using Granary.Replication.Engines;
+using Granary.Security.Tls;
+using Granary.Settings;
 
 namespace Granary.Hosting;
 
 /// <summary>One Granary server: one Orleans silo and the facade in one process, over storage that outlives both.</summary>
 internal sealed partial class GranaryServer : IAsyncDisposable
 {
-    /// <summary>How long a stopping server continues to serve the calls in flight.</summary>
-    public static readonly TimeSpan ShutdownTimeout = TimeSpan.FromSeconds(10);
-
     private readonly ResourceStack _resources = new();
     private readonly ServerContext _context;
     private readonly EngineModule _engine;
@@ -55,7 +52,7 @@ internal sealed partial class GranaryServer : IAsyncDisposable
         HomeDirectory.Ensure();
         for (; ; options = ServerRestart.OptionsAfter(options))
         {
-            var server = new GranaryServer(EngineChoice.ByDirectory(options), configureSilo, isProgram);
+            var server = new GranaryServer(EngineModule.ByDirectory(options), configureSilo, isProgram);
             try
             {
                 await server.RunPhases(cancellationToken);
@@ -165,7 +162,7 @@ internal sealed partial class GranaryServer : IAsyncDisposable
     private async ValueTask StopApplication(WebApplication app)
     {
         Services.GetService<QuietSiloStop>()?.Begin();
-        using var deadline = new CancellationTokenSource(ShutdownTimeout);
+        using var deadline = new CancellationTokenSource(ServerContext.ShutdownTimeout);
         try
         {
             await Services.GetRequiredService<LongRunningCalls>().EndAll();

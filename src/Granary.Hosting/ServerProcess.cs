@@ -1,7 +1,7 @@
-using Granary.Hosting.Configuration;
 using Granary.Hosting.Lifetime;
 using Granary.Hosting.Logging;
 using Granary.Hosting.Witnesses;
+using Granary.Settings;
 
 namespace Granary.Hosting;
 
@@ -9,7 +9,7 @@ namespace Granary.Hosting;
 internal static class ServerProcess
 {
     /// <summary>The time after which a stopping process exits, whatever it is still waiting for.</summary>
-    public static readonly TimeSpan ExitTimeout = 2 * GranaryServer.ShutdownTimeout;
+    public static readonly TimeSpan ExitTimeout = 2 * ServerContext.ShutdownTimeout;
 
     // How long a server that can no longer write reports that to health checks before it exits.
     private static readonly TimeSpan FailureNotice = TimeSpan.FromSeconds(2);

@@ -1,7 +1,7 @@
 using Granary.Protos;
 using Granary.Replication.Roles;
+using Granary.Storage.Copies;
 using Granary.Storage.Replicas;
-using Granary.Storage.Snapshots;
 using Microsoft.Extensions.Logging;
 
 namespace Granary.Replication.Postgres;

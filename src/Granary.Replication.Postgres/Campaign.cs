@@ -6,7 +6,7 @@ namespace Granary.Replication.Postgres;
 
 /// <summary>
 /// Waits until leadership is vacant, then takes over. A leader counts as failed only after this process has seen no heartbeat from it for
-/// the lease time, measured on this process's clock.
+/// the election timeout, measured on this process's clock.
 /// </summary>
 /// <param name="database">The database that holds the log.</param>
 /// <param name="times">The timing of elections.</param>
@@ -20,7 +20,7 @@ internal sealed partial class Campaign(
     // The resolution of the system's timed waits.
     private static readonly TimeSpan Instant = TimeSpan.FromMilliseconds(1);
 
-    private readonly RetryLog _retries = new(database.Place, logger);
+    private readonly RetryLog _retries = new(database.Location, logger);
 
     // The row as of the leader's last heartbeat, and when this process first saw it.
     private LeadershipRow? _seen;
@@ -83,7 +83,8 @@ internal sealed partial class Campaign(
 
         var sentAt = clock.GetTimestamp();
         var isFree = seen.IsReleased && (seen.Successor == 0 || seen.Successor == candidate.MemberId);
-        return (isFree || clock.GetElapsedTime(_seenAt, sentAt) > WaitTimeout(row)) && seen.TakeOver(session, database, times.LeaseTime, candidate) is { } taken
+        return (isFree || clock.GetElapsedTime(_seenAt, sentAt) > WaitTimeout(row))
+            && seen.TakeOver(session, database, times.ElectionTimeout, candidate) is { } taken
             ? (taken, sentAt)
             : null;
     }
@@ -95,7 +96,8 @@ internal sealed partial class Campaign(
         return left > Instant && left < times.HeartbeatInterval ? left : times.HeartbeatInterval;
     }
 
-    private TimeSpan WaitTimeout(LeadershipRow row) => row.LeaseTime > times.LeaseTime ? row.LeaseTime : times.LeaseTime;
+    private TimeSpan WaitTimeout(LeadershipRow row) =>
+        row.ElectionTimeout > times.ElectionTimeout ? row.ElectionTimeout : times.ElectionTimeout;
 
     private static partial class Log
     {

@@ -11,13 +11,14 @@ namespace Granary.Replication.Postgres;
 /// <param name="MemberId">The leader's member ID.</param>
 /// <param name="Silo">The address of the leader's silo.</param>
 /// <param name="Beats">The heartbeat counter.</param>
-/// <param name="LeaseTime">How long the leader may go without a heartbeat.</param>
+/// <param name="ElectionTimeout">How long the leader may go without a heartbeat.</param>
 /// <param name="IsReleased">Whether the leader has resigned.</param>
 /// <param name="Successor">The member that should take over from a leader that has resigned; 0 for any.</param>
 /// <param name="LastIndex">The last record of the log.</param>
 /// <param name="PublishedIndex">The last record that the leader is known to have published.</param>
 public sealed record LeadershipRow(
-    long Term, long LeaderId, string Holder, ulong MemberId, string Silo, long Beats, TimeSpan LeaseTime, bool IsReleased, ulong Successor, long LastIndex, long PublishedIndex)
+    long Term, long LeaderId, string Holder, ulong MemberId, string Silo, long Beats, TimeSpan ElectionTimeout, bool IsReleased,
+    ulong Successor, long LastIndex, long PublishedIndex)
 {
     private const string Columns = "term, leader_id, holder, member_id, silo, beats, lease_milliseconds, is_released, successor, shown_index";
 
@@ -45,7 +46,7 @@ public sealed record LeadershipRow(
     internal static string LastIndexOf(PostgresDatabase database) => $"(SELECT coalesce(max(index), 0) FROM {database.Log})";
 
     /// <summary>Starts the next term if the row is unchanged since it was read; otherwise returns null.</summary>
-    internal LeadershipRow? TakeOver(PostgresSession session, PostgresDatabase database, TimeSpan leaseTime, Candidate candidate)
+    internal LeadershipRow? TakeOver(PostgresSession session, PostgresDatabase database, TimeSpan electionTimeout, Candidate candidate)
     {
         var leaderId = (long)RandomId.New();
         var takeOver = session.Sql(
@@ -57,7 +58,8 @@ public sealed record LeadershipRow(
                 RETURNING term, leader_id, member_id, silo)
             UPDATE {database.Writer} SET term = leader.term, leader_id = leader.leader_id, member_id = leader.member_id, silo = leader.silo FROM leader
             """,
-            [Term, Beats, candidate.Holder, (long)leaseTime.TotalMilliseconds, (long)candidate.MemberId, leaderId, LeaderId, candidate.Silo]);
+            [Term, Beats, candidate.Holder, (long)electionTimeout.TotalMilliseconds, (long)candidate.MemberId, leaderId, LeaderId,
+                candidate.Silo]);
 
         // The previous leader's in-flight append is now committed or never will be. Only a statement that starts now is sure to see it.
         return takeOver.ExecuteDurably() == 1 && Read(session, database) is var row && row.LeaderId == leaderId ? row : null;

@@ -1,7 +1,7 @@
 using Granary.Mvcc;
 using Granary.Replication.Engines;
+using Granary.Storage.Copies;
 using Granary.Storage.Replicas;
-using Granary.Storage.Snapshots;
 using Granary.Storage.Stores;
 using Microsoft.Extensions.Logging;
 
@@ -34,8 +34,11 @@ internal static partial class LogOrigin
         if (Find(session, database) is var origin && origin != id)
         {
             throw id == 0
-                ? new ReplicaTooOldException($"The log in {database.Place} starts from restored or imported data, which this replica does not contain.")
-                : new EngineFailedException($"the log in {database.Place} does not start from this replica's initial data: the database has lost that data, or is a different database");
+                ? new ReplicaTooOldException(
+                    $"The log in {database.Location} starts from restored or imported data, which this replica does not contain.")
+                : new EngineFailedException(
+                    $"the log in {database.Location} does not start from this replica's initial data: the database has lost that data, " +
+                    "or is a different database");
         }
     }
 
@@ -58,7 +61,7 @@ internal static partial class LogOrigin
             using var writer = SnapshotWriter.TryAcquire(session, database, id, cancellationToken);
             if (writer is not null)
             {
-                Log.Begins(logger, database.Place, state.Revision);
+                Log.Begins(logger, database.Location, state.Revision);
                 using var snapshot = store.Snapshot();
                 ThrowIfBegun(!writer.StoreOrigin(id, ReplicaCopy.Chunks(snapshot)));
                 return;
@@ -66,7 +69,7 @@ internal static partial class LogOrigin
 
             if (waits % WaitsPerMessage == 0)
             {
-                Log.Waits(logger, database.Place);
+                Log.Waits(logger, database.Location);
             }
 
             cancellationToken.WaitHandle.WaitOne(WaitInterval);
@@ -78,7 +81,8 @@ internal static partial class LogOrigin
             if (hasBegun)
             {
                 throw new EngineFailedException(
-                    $"this data directory contains restored or imported data, but the log in {database.Place} was started without it: use a new --postgres-schema " +
+                    $"this data directory contains restored or imported data, " +
+                    $"but the log in {database.Location} was started without it: use a new --postgres-schema " +
                     "and start this member before the others. To use the data in the database instead, start with an empty data directory");
             }
         }

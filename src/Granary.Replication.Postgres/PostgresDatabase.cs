@@ -36,7 +36,7 @@ public sealed class PostgresDatabase : IDisposable
         try
         {
             var settings = new NpgsqlConnectionStringBuilder(options.ConnectionString);
-            Place = $"postgres {settings.Host}/{settings.Database ?? settings.Username} schema {options.Schema}";
+            Location = $"postgres {settings.Host}/{settings.Database ?? settings.Username} schema {options.Schema}";
             _source = Build(settings);
         }
         catch (Exception exception) when (exception is ArgumentException or NotSupportedException or InvalidOperationException or FormatException)
@@ -74,7 +74,7 @@ public sealed class PostgresDatabase : IDisposable
     public string SiloTable => $"{Schema}.silo_table";
 
     /// <summary>Host, database and schema, for messages.</summary>
-    public string Place { get; }
+    public string Location { get; }
 
     /// <summary>The schema's name as it was given.</summary>
     internal string SchemaName { get; }
@@ -127,7 +127,7 @@ public sealed class PostgresDatabase : IDisposable
     /// <exception cref="OperationCanceledException">The token was canceled.</exception>
     public T WhenReachable<T>(Func<PostgresSession, T> work, ILogger logger, CancellationToken cancellationToken)
     {
-        var retries = new RetryLog(Place, logger);
+        var retries = new RetryLog(Location, logger);
         while (true)
         {
             cancellationToken.ThrowIfCancellationRequested();
@@ -151,7 +151,7 @@ public sealed class PostgresDatabase : IDisposable
     public void Dispose() => _source.Dispose();
 
     /// <summary>The message for a permanent error.</summary>
-    internal string Refusal(Exception exception) => $"{Place} rejected a request: {PostgresErrors.Describe(exception)}";
+    internal string Refusal(Exception exception) => $"{Location} rejected a request: {PostgresErrors.Describe(exception)}";
 
     private static NpgsqlDataSource Build(NpgsqlConnectionStringBuilder settings)
     {

@@ -28,7 +28,7 @@ public sealed class PostgresEngine : IClusterEngine, IReplicaSource
         _registry = new PostgresMemberRegistry(_database);
     }
 
-    public string Place => _database.Place;
+    public string Location => _database.Location;
 
     public IMemberRegistry Members => _registry;
 

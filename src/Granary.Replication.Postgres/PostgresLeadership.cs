@@ -43,10 +43,10 @@ public sealed partial class PostgresLeadership : IDisposable
         Term = row.Term;
         LeaderId = row.LeaderId;
         LastIndex = row.LastIndex;
-        _lease = new LeaderLease(times.LeaseTime, times.RequestTimeout, clock, _lost.Token);
+        _lease = new LeaderLease(times.ElectionTimeout, times.RequestTimeout, clock, _lost.Token);
         _lease.Extend(sentAt);
         _acknowledged.Note();
-        Log.Leads(logger, database.Place, Term, LastIndex);
+        Log.Leads(logger, database.Location, Term, LastIndex);
         _thread = new Thread(Beat) { IsBackground = true, Name = "granary leadership", Priority = ThreadPriority.AboveNormal };
         _thread.Start();
     }
@@ -162,7 +162,7 @@ public sealed partial class PostgresLeadership : IDisposable
             }
             catch (Exception exception) when (PostgresErrors.IsTransient(exception) || exception is NpgsqlException or EngineFailedException)
             {
-                // The followers wait for the lease time instead.
+                // The followers wait for the election timeout instead.
             }
         }
 
@@ -181,7 +181,7 @@ public sealed partial class PostgresLeadership : IDisposable
     private void Beat()
     {
         PostgresSession? session = null;
-        var retries = new RetryLog(_database.Place, _logger);
+        var retries = new RetryLog(_database.Location, _logger);
         var isCutOff = false;
         while (!_stopping.IsSet && _lostReason is null)
         {
@@ -201,7 +201,7 @@ public sealed partial class PostgresLeadership : IDisposable
                 if (isCutOff)
                 {
                     isCutOff = false;
-                    Log.Reached(_logger, _database.Place);
+                    Log.Reached(_logger, _database.Location);
                 }
             }
             catch (Exception exception) when (PostgresErrors.IsTransient(exception))

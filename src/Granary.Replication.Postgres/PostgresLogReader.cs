@@ -23,7 +23,8 @@ public static class PostgresLogReader
         if (through < after)
         {
             throw new EngineFailedException(
-                $"the log in {database.Place} ends with record {through}, but this data directory is at record {after}: the database has lost records, " +
+                $"the log in {database.Location} ends with record {through}, but this data directory is at record {after}: " +
+                "the database has lost records, " +
                 "or is a different database. To use the data in the database, start with an empty data directory");
         }
 
@@ -42,7 +43,8 @@ public static class PostgresLogReader
             if (index == after)
             {
                 isKnown = reader.GetInt64(1) == (long)leaderId ? true : throw new EngineFailedException(
-                    $"record {after} of the log in {database.Place} differs from the one in this data directory: the database has lost records and diverged, or is a different " +
+                    $"record {after} of the log in {database.Location} differs from the one in this data directory: " +
+                    "the database has lost records and diverged, or is a different " +
                     "database. To use the data in the database, start with an empty data directory");
                 continue;
             }
@@ -63,6 +65,7 @@ public static class PostgresLogReader
 
         throw PostgresSnapshots.Newest(session, database) is { } snapshot && snapshot.Index >= next - 1
             ? new ReplicaTooOldException(next - 1, snapshot.Index)
-            : new EngineFailedException($"the log in {database.Place} has no record {(isKnown ? next : after)}: the table was modified outside Granary");
+            : new EngineFailedException(
+                $"the log in {database.Location} has no record {(isKnown ? next : after)}: the table was modified outside Granary");
     }
 }

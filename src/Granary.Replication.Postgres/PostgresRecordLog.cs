@@ -40,7 +40,7 @@ public sealed class PostgresRecordLog : IRecordLog
     /// <param name="logger">Logs retries.</param>
     public PostgresRecordLog(PostgresDatabase database, PostgresLeadership leadership, Func<long> segmentBytes, ILogger logger)
     {
-        _retries = new RetryLog(database.Place, logger);
+        _retries = new RetryLog(database.Location, logger);
         _append = new AppendStatement(database, segmentBytes);
         _database = database;
         _leadership = leadership;
@@ -115,7 +115,7 @@ public sealed class PostgresRecordLog : IRecordLog
             }
             catch (Exception exception) when (exception is not LogFailedException)
             {
-                throw new LogFailedException(_database.Place, exception);
+                throw new LogFailedException(_database.Location, exception);
             }
         }
     }
@@ -196,19 +196,20 @@ public sealed class PostgresRecordLog : IRecordLog
         }
 
         return row.LastIndex == _lastIndex + _staged.Count || (row.LastIndex == _lastIndex ? false : throw new LogFailedException(
-            _database.Place, new InvalidDataException($"The log ends with record {row.LastIndex}, but record {_lastIndex} was acknowledged: the database has lost records.")));
+            _database.Location, new InvalidDataException(
+                $"The log ends with record {row.LastIndex}, but record {_lastIndex} was acknowledged: the database has lost records.")));
     }
 
     private void ThrowIfOver()
     {
         if (_leadership.LostReason is { } reason)
         {
-            throw new LogFailedException(_database.Place, new InvalidOperationException($"Leadership was lost: {reason}."));
+            throw new LogFailedException(_database.Location, new InvalidOperationException($"Leadership was lost: {reason}."));
         }
 
         if (_canceled.IsCancellationRequested)
         {
-            throw new LogFailedException(_database.Place, new TimeoutException("The database was still unreachable at shutdown."));
+            throw new LogFailedException(_database.Location, new TimeoutException("The database was still unreachable at shutdown."));
         }
     }
 

@@ -35,7 +35,8 @@ internal static class PostgresSnapshots
         if (found != snapshot.Chunks)
         {
             throw new EngineFailedException(
-                $"the base snapshot at record {snapshot.Index} in {database.Place} has {found} of {snapshot.Chunks} chunks: it was replaced while being read, or modified outside Granary");
+                $"the base snapshot at record {snapshot.Index} in {database.Location} has {found} of {snapshot.Chunks} chunks: " +
+                "it was replaced while being read, or modified outside Granary");
         }
     }
 

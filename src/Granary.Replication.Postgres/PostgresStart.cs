@@ -1,6 +1,6 @@
 using Granary.Replication.Engines;
 using Granary.Replication.Roles;
-using Granary.Storage.Snapshots;
+using Granary.Storage.Copies;
 using Granary.Storage.Stores;
 using Microsoft.Extensions.Logging;
 
@@ -88,7 +88,7 @@ public static partial class PostgresStart
             return;
         }
 
-        Log.Fills(logger, database.Place, snapshot.Index, snapshot.Chunks);
+        Log.Fills(logger, database.Location, snapshot.Index, snapshot.Chunks);
         var start = BootClock.Instance.GetTimestamp();
         var told = start;
         ReplicaCopy.Fill(store, PostgresSnapshots.Chunks(session, database, snapshot).Select((chunk, i) =>

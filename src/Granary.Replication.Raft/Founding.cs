@@ -6,8 +6,8 @@ using Granary.Replication.Raft.Startup;
 using Granary.Replication.Raft.State;
 using Granary.Replication.Raft.Storage;
 using Granary.Replication.Raft.Wire;
+using Granary.Storage.Copies;
 using Granary.Storage.Replicas;
-using Granary.Storage.Snapshots;
 using Granary.Storage.Stores;
 using Microsoft.Extensions.Logging;
 

@@ -9,8 +9,8 @@ using Granary.Replication.Raft.State;
 using Granary.Replication.Raft.Storage;
 using Granary.Replication.Raft.Wire;
 using Granary.Replication.Roles;
+using Granary.Storage.Copies;
 using Granary.Storage.Replicas;
-using Granary.Storage.Snapshots;
 using Granary.Storage.Stores;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
@@ -33,7 +33,7 @@ public sealed class RaftEngine : IClusterEngine, IReplicaSource
         Members = new RaftMemberRegistry(member.Id, member.Options, member.State, member.View, member.Witnesses, member.Outcome);
     }
 
-    public string Place => $"Raft cluster {ClusterId:x}";
+    public string Location => $"Raft cluster {ClusterId:x}";
 
     public ulong ClusterId => _member.Identity.Cluster.ClusterId;
 
@@ -52,7 +52,8 @@ public sealed class RaftEngine : IClusterEngine, IReplicaSource
     public Task<string> Failed => _member.Outcome.Failed;
 
     /// <summary>Whether this member is the leader, or has received a request from one within the election timeout.</summary>
-    public bool HasLeader => _member.Leadership.Seat is not null || _member.News.LastRequest.IsWithin(_member.Options.Times.LeaseTime);
+    public bool HasLeader =>
+        _member.Leadership.Seat is not null || _member.News.LastRequest.IsWithin(_member.Options.Times.ElectionTimeout);
 
     /// <summary>Whether the cluster has accepted this member, and its log currently matches the leader's.</summary>
     public bool IsJoined => IsInTouch && (_member.Log.Voters.Ids.Contains(MemberId) || _member.Self is { IsLearner: true });
@@ -165,7 +166,8 @@ public sealed class RaftEngine : IClusterEngine, IReplicaSource
 
     public void Dispose() => _member.DisposeAsync().AsTask().GetAwaiter().GetResult();
 
-    private bool IsInTouch => _member.Registered.IsCompleted && (_member.Leadership.Seat is not null || _member.News.LastMatch.IsWithin(_member.Options.Times.LeaseTime));
+    private bool IsInTouch => _member.Registered.IsCompleted
+        && (_member.Leadership.Seat is not null || _member.News.LastMatch.IsWithin(_member.Options.Times.ElectionTimeout));
 
     private void WaitUntil(Func<bool> holds, CancellationToken cancellationToken)
     {

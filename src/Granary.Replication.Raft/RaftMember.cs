@@ -103,7 +103,7 @@ internal sealed class RaftMember : IAsyncDisposable
         ClusterVersion.Require(View.Known.Version);
         var storing = Outcome.Run(StoreElectionTimeout);
         _background.Add(storing);
-        if (Options.Times.LeaseTime > _raft.PreviousElectionTimeout)
+        if (Options.Times.ElectionTimeout > _raft.PreviousElectionTimeout)
         {
             await storing;
         }
@@ -161,7 +161,7 @@ internal sealed class RaftMember : IAsyncDisposable
     // The stored timeout must cover every promise in force: a longer one is stored before the first promise, and a shorter one after the last long promise.
     private async Task StoreElectionTimeout(CancellationToken stopping)
     {
-        var (previous, current) = (_raft.PreviousElectionTimeout, Options.Times.LeaseTime);
+        var (previous, current) = (_raft.PreviousElectionTimeout, Options.Times.ElectionTimeout);
         if (current != previous)
         {
             await Task.Delay(current < previous ? previous : TimeSpan.Zero, stopping);

@@ -1,9 +1,9 @@
 using System.Net;
 using Granary.Hosting;
-using Granary.Hosting.Configuration;
+using Granary.Hosting.Lifetime;
 using Granary.Hosting.Listening;
 using Granary.Hosting.OrleansClients;
-using Granary.Server.Commands;
+using Granary.Settings;
 using Orleans.Runtime;
 
 namespace Granary.Server;
@@ -97,8 +97,9 @@ public sealed class GranaryHost : IAsyncDisposable
 
         try
         {
-            Settings.CheckNames(settings.Keys);
-            var options = Settings.Read(settings, configFile: null, new Dictionary<string, string>(), static what => throw new SettingsException(what));
+            SettingsReader.CheckNames(settings.Keys);
+            var options = SettingsReader.Read(
+                settings, configFile: null, new Dictionary<string, string>(), static what => throw new SettingsException(what));
             return options.Raft.IsWitness
                 ? throw new SettingsException("a witness has no silo: run it with the granary command")
                 : new GranaryHost(await GranaryServer.Start(options, cancellationToken, configureSilo));

@@ -1,7 +1,6 @@
 using Granary.Backup.Targets;
-using Granary.Hosting;
 using Granary.Server;
-using Granary.Server.Commands;
+using Granary.Settings;
 using Granary.Storage.Stores.Rocks;
 
 if (ProcessLimits.Shortage() is { } shortage)

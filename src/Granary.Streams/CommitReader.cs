@@ -81,7 +81,7 @@ internal static class CommitReader
     {
         var events = new List<Event>();
         var bytes = 0L;
-        foreach (var change in view.WatchedEvents(new EventPlace(from), view.Revision))
+        foreach (var change in view.WatchedEvents(new EventPosition(from), view.Revision))
         {
             if (events.Count > 0 && change.Revision != events[0].Kv.ModRevision)
             {

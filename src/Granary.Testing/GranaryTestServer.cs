@@ -22,11 +22,12 @@ public sealed class GranaryTestServer : IAsyncDisposable
 
     private readonly GranaryHost _host;
 
-    private GranaryTestServer(GranaryHost host, TimeProvider? leaseTime)
+    private GranaryTestServer(GranaryHost host, TimeProvider? electionTimeout)
     {
         _host = host;
         Endpoint = host.ClientUrls[0];
-        Client = new GranaryClient(new GrpcCalls(new GranaryClientOptions { Endpoints = { Endpoint } }, TimeProvider.System), TimeProvider.System, leaseTime);
+        Client = new GranaryClient(new GrpcCalls(new GranaryClientOptions { Endpoints = { Endpoint } }, TimeProvider.System),
+            TimeProvider.System, electionTimeout);
     }
 
     /// <summary>The URL for any etcd client and for HTTP requests, such as <c>http://127.0.0.1:41213</c>. It is also a connection string.</summary>

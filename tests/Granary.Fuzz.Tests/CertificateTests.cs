@@ -1,9 +1,9 @@
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
 using System.Text;
-using Granary.Hosting.Configuration;
-using Granary.Hosting.Jwt;
-using Granary.Hosting.Tls;
+using Granary.Security.Jwt;
+using Granary.Security.Tls;
+using Granary.Settings;
 using Microsoft.Extensions.Logging.Abstractions;
 
 namespace Granary.Fuzz.Tests;

@@ -46,7 +46,7 @@ public sealed class ConnectionStringTests
         {
             var normalized = PostgresConnectionString.Normalize(Encoding.UTF8.GetString(input.Bytes), NoVariables);
             using var database = new PostgresDatabase(new PostgresOptions { ConnectionString = normalized });
-            return $"{database.Place} {new NpgsqlConnectionStringBuilder(normalized) { Password = null }}";
+            return $"{database.Location} {new NpgsqlConnectionStringBuilder(normalized) { Password = null }}";
         }
         catch (Exception exception) when (exception is FormatException or EngineFailedException)
         {

@@ -1,11 +1,10 @@
 using System.Security.Cryptography;
-using Granary.Api.Pipeline;
 using Granary.Gateway;
-using Granary.Hosting.Configuration;
 using Granary.Hosting.GrpcTransport;
 using Granary.Hosting.Http;
-using Granary.Hosting.Jwt;
-using Granary.Hosting.Tls;
+using Granary.Security.Jwt;
+using Granary.Security.Tls;
+using Granary.Settings;
 using Grpc.Core;
 using Microsoft.AspNetCore.Http;
 using Microsoft.Extensions.Logging.Abstractions;

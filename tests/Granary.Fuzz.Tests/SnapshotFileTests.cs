@@ -1,8 +1,9 @@
 using System.Security.Cryptography;
 using Google.Protobuf;
-using Granary.Storage.Bolt;
+using Granary.Snapshots;
+using Granary.Snapshots.Bolt;
+using Granary.Storage.Copies;
 using Granary.Storage.Replicas;
-using Granary.Storage.Snapshots;
 using Granary.Storage.Stores.Memory;
 using Grpc.Core;
 

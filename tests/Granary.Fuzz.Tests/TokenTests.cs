@@ -3,9 +3,9 @@ using System.Security.Cryptography;
 using System.Text;
 using Google.Protobuf;
 using Granary.Api.Identity;
-using Granary.Hosting.Configuration;
-using Granary.Hosting.Jwt;
 using Granary.Mvcc.Auth;
+using Granary.Security.Jwt;
+using Granary.Settings;
 
 namespace Granary.Fuzz.Tests;
 

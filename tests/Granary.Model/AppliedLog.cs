@@ -2,6 +2,7 @@ using Google.Protobuf;
 using Granary.Mvcc.Auth;
 using Granary.Mvcc.Evaluation;
 using Granary.Mvcc.Keys;
+using Granary.Storage.Binary;
 using Granary.Storage.Replicas;
 
 namespace Granary.Model;

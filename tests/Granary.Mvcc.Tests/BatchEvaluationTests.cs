@@ -88,7 +88,8 @@ public sealed class BatchEvaluationTests
         var evaluation = new BatchEvaluation(new ModelView(model), listedBytes: 5000);
         Assert.Equal(9, evaluation.DeleteRange(delete, TestContext.Current.CancellationToken).Deleted);
         Assert.Equal((9, 0), (Assert.Single(Assert.Single(evaluation.Commits)).Bulk?.Count, evaluation.SupersededBytes));
-        Assert.Throws<LargeDeletionException>(() => new BatchEvaluation(new ModelView(model), evaluatesLarge: false, listedBytes: 5000).DeleteRange(delete, TestContext.Current.CancellationToken));
+        Assert.Throws<BulkDeletionException>(() => new BatchEvaluation(
+            new ModelView(model), evaluatesLarge: false, listedBytes: 5000).DeleteRange(delete, TestContext.Current.CancellationToken));
     }
 
     [Fact]

@@ -94,7 +94,7 @@ public sealed class ClusterTests
     [Fact]
     public async Task A_leader_that_resigns_is_succeeded_without_the_election_timeout()
     {
-        await using var cluster = new SimulatedCluster(5) { Times = new() { LeaseTime = TimeSpan.FromMinutes(10) } };
+        await using var cluster = new SimulatedCluster(5) { Times = new() { ElectionTimeout = TimeSpan.FromMinutes(10) } };
         await cluster.StartAll();
         for (var transfers = 0; transfers < 3; transfers++)
         {
@@ -110,7 +110,10 @@ public sealed class ClusterTests
     [Fact]
     public async Task A_slow_follower_receives_the_rounds_that_it_missed_in_few_requests()
     {
-        await using var cluster = new SimulatedCluster(3) { Times = new() { LeaseTime = TimeSpan.FromMinutes(10), HeartbeatInterval = TimeSpan.FromMilliseconds(500) } };
+        await using var cluster = new SimulatedCluster(3)
+        {
+            Times = new() { ElectionTimeout = TimeSpan.FromMinutes(10), HeartbeatInterval = TimeSpan.FromMilliseconds(500) },
+        };
         await cluster.StartAll();
         var leader = await cluster.Converge();
         var (slow, requests) = ((leader.Id % 3) + 1, 0);

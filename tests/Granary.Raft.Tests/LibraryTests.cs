@@ -18,7 +18,8 @@ namespace Granary.Raft.Tests;
 public sealed class LibraryTests : IAsyncLifetime, IRaftTransport
 {
     // No timer of the library fires within a test.
-    private static readonly ClusterTimes Slow = new() { LeaseTime = TimeSpan.FromHours(1), HeartbeatInterval = TimeSpan.FromMinutes(10) };
+    private static readonly ClusterTimes Slow =
+        new() { ElectionTimeout = TimeSpan.FromHours(1), HeartbeatInterval = TimeSpan.FromMinutes(10) };
     private static readonly RaftRequest.Append Heartbeat = new(From: 2, Term: 2, PreviousIndex: 1, PreviousTerm: 1, [], CommitIndex: 1);
 
     private readonly CancellationTokenSource _deadline = new(TimeSpan.FromSeconds(60));

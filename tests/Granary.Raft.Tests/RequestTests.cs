@@ -15,7 +15,7 @@ namespace Granary.Raft.Tests;
 public sealed class RequestTests
 {
     // No timer of the library fires within a test.
-    private static readonly ClusterTimes Slow = new() { LeaseTime = TimeSpan.FromMinutes(10) };
+    private static readonly ClusterTimes Slow = new() { ElectionTimeout = TimeSpan.FromMinutes(10) };
 
     private static CancellationToken Stop => TestContext.Current.CancellationToken;
 
@@ -75,7 +75,8 @@ public sealed class RequestTests
         using var log = new RaftLog(disks[1].Disk.Open);
         await log.Bootstrap(new VoterSet([1, 2]));
         var (options, transport) = (new RaftOptions(1, Slow), new Recorder(static _ => Task.CompletedTask));
-        var node = new LibraryCluster(LibraryState.Create(log, options), log, options, transport, new VotePromise(Slow.LeaseTime, options.Clock), NullLogger.Instance);
+        var node = new LibraryCluster(LibraryState.Create(log, options), log, options, transport,
+            new VotePromise(Slow.ElectionTimeout, options.Clock), NullLogger.Instance);
         using var voter = new Peer(node, log, 2, options, node.NewLink(2));
 
         // The library receives its voters when the node starts.

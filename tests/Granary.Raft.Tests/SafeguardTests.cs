@@ -54,7 +54,7 @@ public sealed class SafeguardTests
         await using var cluster = new SimulatedCluster(3)
         {
             Safeguards = isInForce ? Safeguards.All : Safeguards.All & ~Safeguards.StartPromise,
-            Times = new() { LeaseTime = TimeSpan.FromSeconds(50) },
+            Times = new() { ElectionTimeout = TimeSpan.FromSeconds(50) },
         };
         await cluster.Start(1);
         Assert.True((await cluster.Network.Deliver(1, new RaftRequest.Append(From: 3, Term: 2, PreviousIndex: 1, PreviousTerm: 1, [], CommitIndex: 1))).IsAccepted);
@@ -66,7 +66,7 @@ public sealed class SafeguardTests
     // A write must not succeed here, so the wait is bounded. Its length only decides how likely a missing safeguard is to show.
     private static async Task TryWriteBriefly(SimulatedCluster cluster, MemberProcess leader)
     {
-        using var bound = new CancellationTokenSource(3 * cluster.Times.LeaseTime);
+        using var bound = new CancellationTokenSource(3 * cluster.Times.ElectionTimeout);
         await cluster.TryWrite(leader, bound.Token);
     }
 
@@ -120,7 +120,7 @@ public sealed class SafeguardTests
         cluster[replaced.Id].Disk.IsStalled = true;
         await TryWriteBriefly(cluster, replaced);
         await cluster.Until("another leader acknowledges a write", async () => cluster.Leader is { } leader && leader != replaced && await cluster.TryWrite(leader) is not null);
-        using var bound = new CancellationTokenSource(cluster.Times.LeaseTime);
+        using var bound = new CancellationTokenSource(cluster.Times.ElectionTimeout);
         await cluster.TryRead(replaced, bound.Token);
     }
 

@@ -27,7 +27,7 @@ public sealed class TimeoutTests : IDisposable
         PeerUrls = ["http://127.0.0.1:2380"],
         InitialCluster = new InitialCluster([("a", ["http://127.0.0.1:2380"]), ("b", [])]),
         Journal = static path => new SegmentLogOptions { Directory = path, SegmentBytes = 1 << 20, MaxRecordBytes = 64 << 10 },
-        Times = new ClusterTimes { LeaseTime = TimeSpan.FromMinutes(10) },
+        Times = new ClusterTimes { ElectionTimeout = TimeSpan.FromMinutes(10) },
     };
 
     [Fact]

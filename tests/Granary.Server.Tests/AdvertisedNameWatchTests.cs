@@ -1,7 +1,7 @@
 using System.Net;
-using Granary.Hosting.Configuration;
 using Granary.Hosting.Lifetime;
 using Granary.Hosting.Membership;
+using Granary.Settings;
 using Microsoft.Extensions.Logging.Abstractions;
 using Microsoft.Extensions.Time.Testing;
 

@@ -1,5 +1,5 @@
 using Google.Protobuf;
-using Granary.Grains.Hosting;
+using Granary.Grains.Maintenance;
 using Granary.Protos;
 using Granary.Replication.Roles;
 using Granary.TestSupport;

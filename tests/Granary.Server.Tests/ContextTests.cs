@@ -1,7 +1,7 @@
 using System.Diagnostics;
 using Google.Protobuf;
-using Granary.Hosting.Configuration;
 using Granary.Protos;
+using Granary.Settings;
 using Granary.TestSupport;
 using Grpc.Core;
 

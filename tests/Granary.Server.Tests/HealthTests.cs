@@ -1,7 +1,7 @@
 using Google.Protobuf;
-using Granary.Hosting.Configuration;
 using Granary.Protos;
 using Granary.Replication.Commits;
+using Granary.Settings;
 using Granary.TestSupport;
 using Grpc.Core;
 using Grpc.Health.V1;

@@ -1,6 +1,6 @@
 using System.CommandLine;
-using Granary.Hosting.Configuration;
 using Granary.Server.Commands;
+using Granary.Settings;
 using Granary.TestSupport;
 
 namespace Granary.Server.Tests;
@@ -63,7 +63,8 @@ public sealed class HelpTests
 
     [Fact]
     public void A_misspelled_setting_gets_a_suggestion() =>
-        Assert.EndsWith("did you mean \"data-dir\"?", Assert.Throws<SettingsException>(static () => Settings.CheckNames(["DataDir"])).Message, StringComparison.Ordinal);
+        Assert.EndsWith("did you mean \"data-dir\"?",
+            Assert.Throws<SettingsException>(static () => SettingsReader.CheckNames(["DataDir"])).Message, StringComparison.Ordinal);
 
     [Theory]
     [InlineData("version", 0, "etcd Version: 3.6.")]

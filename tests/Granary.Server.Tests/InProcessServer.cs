@@ -1,8 +1,8 @@
 using Granary.Grains.KeyRanges;
 using Granary.Hosting;
-using Granary.Hosting.Configuration;
 using Granary.Hosting.Data;
 using Granary.Protos;
+using Granary.Settings;
 using Granary.Storage.Replicas;
 using Granary.TestSupport;
 using Grpc.Net.Client;

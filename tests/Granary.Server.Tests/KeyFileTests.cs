@@ -3,11 +3,11 @@ using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
 using System.Text;
 using Google.Protobuf;
-using Granary.Hosting.Configuration;
-using Granary.Hosting.Jwt;
-using Granary.Hosting.Tls;
 using Granary.Mvcc.Auth;
 using Granary.Protos;
+using Granary.Security.Jwt;
+using Granary.Security.Tls;
+using Granary.Settings;
 using Granary.TestSupport;
 
 namespace Granary.Server.Tests;

@@ -1,8 +1,8 @@
 using System.Collections.Concurrent;
 using System.Diagnostics;
 using Google.Protobuf;
-using Granary.Hosting.Configuration;
 using Granary.Protos;
+using Granary.Settings;
 using Granary.TestSupport;
 using Grpc.Core;
 

@@ -1,7 +1,7 @@
 using System.Collections.Concurrent;
 using System.Diagnostics.Metrics;
 using System.Text.RegularExpressions;
-using Granary.Hosting.Configuration;
+using Granary.Settings;
 using Granary.TestSupport;
 using Microsoft.Extensions.DependencyInjection;
 

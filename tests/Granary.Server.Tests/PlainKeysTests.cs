@@ -2,8 +2,8 @@ using System.Net;
 using System.Net.ServerSentEvents;
 using System.Text;
 using System.Text.Json;
-using Granary.Hosting.Configuration;
 using Granary.Protos;
+using Granary.Settings;
 using Granary.TestSupport;
 
 namespace Granary.Server.Tests;

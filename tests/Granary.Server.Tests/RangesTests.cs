@@ -3,6 +3,7 @@ using CsCheck;
 using Google.Protobuf;
 using Granary.Grains.Balancing;
 using Granary.Grains.KeyRanges;
+using Granary.Grains.Usage;
 using Granary.Model;
 using Granary.Protos;
 using Granary.TestSupport;

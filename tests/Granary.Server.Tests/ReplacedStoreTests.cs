@@ -1,9 +1,9 @@
 using System.Security.Cryptography;
 using Google.Protobuf;
 using Granary.Api.Pipeline;
-using Granary.Hosting.Configuration;
 using Granary.Protos;
-using Granary.Storage.Snapshots;
+using Granary.Settings;
+using Granary.Storage.Copies;
 using Granary.TestSupport;
 using Microsoft.Extensions.DependencyInjection;
 

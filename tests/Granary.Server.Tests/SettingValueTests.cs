@@ -1,6 +1,6 @@
 using System.Text;
-using Granary.Hosting.Configuration;
 using Granary.Replication.Postgres;
+using Granary.Settings;
 using Granary.TestSupport;
 using Microsoft.Extensions.Logging;
 
@@ -80,7 +80,8 @@ public sealed class SettingValueTests : IDisposable
     public void A_file_may_be_utf16_with_crlf()
     {
         File.WriteAllText(_file, "name: one\r\nmax-txn-ops: 7\r\n", Encoding.Unicode);
-        Assert.Equal(7, Settings.Read(new Dictionary<string, string>(), _file, new Dictionary<string, string>(), _warnings.Add).MaxTxnOps);
+        Assert.Equal(
+            7, SettingsReader.Read(new Dictionary<string, string>(), _file, new Dictionary<string, string>(), _warnings.Add).MaxTxnOps);
     }
 
     [Theory]
@@ -133,6 +134,6 @@ public sealed class SettingValueTests : IDisposable
     private ServerOptions Read(string yaml)
     {
         File.WriteAllText(_file, yaml);
-        return Settings.Read(new Dictionary<string, string>(), _file, new Dictionary<string, string>(), _warnings.Add);
+        return SettingsReader.Read(new Dictionary<string, string>(), _file, new Dictionary<string, string>(), _warnings.Add);
     }
 }

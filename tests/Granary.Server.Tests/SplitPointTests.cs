@@ -1,5 +1,6 @@
 using Google.Protobuf;
 using Granary.Grains.Balancing;
+using Granary.Grains.Usage;
 using Granary.Mvcc.Keys;
 using Granary.Storage.Usage;
 

@@ -1,8 +1,8 @@
 using System.Collections.Concurrent;
 using System.Diagnostics;
 using Google.Protobuf;
-using Granary.Hosting.Configuration;
 using Granary.Server.Tests.Otlp;
+using Granary.Settings;
 using Granary.TestSupport;
 using Grpc.Core;
 using Microsoft.AspNetCore.Builder;

@@ -1,8 +1,8 @@
 using System.CommandLine;
 using System.Globalization;
-using Granary.Hosting.Configuration;
 using Granary.Server.Backups;
 using Granary.Server.Commands;
+using Granary.Settings;
 
 namespace Granary.Server.Tests;
 

@@ -3,7 +3,6 @@ using Google.Protobuf;
 using Granary.Model;
 using Granary.Mvcc.Auth;
 using Granary.Mvcc.Evaluation;
-using Granary.Mvcc.Keys;
 using Granary.Protos;
 using Granary.Storage.Replicas;
 using Granary.Storage.Stores;

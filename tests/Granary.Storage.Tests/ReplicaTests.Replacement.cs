@@ -1,8 +1,8 @@
 using CsCheck;
 using Granary.Model;
 using Granary.Mvcc.Evaluation;
+using Granary.Storage.Copies;
 using Granary.Storage.Replicas;
-using Granary.Storage.Snapshots;
 
 namespace Granary.Storage.Tests;
 

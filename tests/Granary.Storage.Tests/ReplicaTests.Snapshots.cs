@@ -3,11 +3,11 @@ using CsCheck;
 using Google.Protobuf;
 using Granary.Model;
 using Granary.Mvcc.Evaluation;
-using Granary.Mvcc.Keys;
 using Granary.Protos;
+using Granary.Snapshots;
+using Granary.Snapshots.Ordering;
+using Granary.Storage.Copies;
 using Granary.Storage.Replicas;
-using Granary.Storage.Snapshots;
-using Granary.Storage.Snapshots.Ordering;
 using Granary.Storage.Stores;
 
 namespace Granary.Storage.Tests;
@@ -241,7 +241,8 @@ public abstract partial class ReplicaTests
         using (var snapshot = SnapshotFile.Open(file))
         using (var store = new Stores.Memory.MemoryStore())
         {
-            Assert.Contains(reason, Assert.Throws<Storage.Bolt.BoltDamagedException>(() => SnapshotLoad.Run(snapshot, store, bump: 0, authOff: false, null, Stop)).Message, StringComparison.Ordinal);
+            Assert.Contains(reason, Assert.Throws<Snapshots.Bolt.BoltDamagedException>(
+                () => SnapshotLoad.Run(snapshot, store, bump: 0, authOff: false, null, Stop)).Message, StringComparison.Ordinal);
         }
 
         File.Delete(file);
@@ -297,7 +298,7 @@ public abstract partial class ReplicaTests
             SnapshotLoad.Run(snapshot, store, bump: 0, authOff: false, null, Stop);
             using var replica = new Replica(store);
         }
-        catch (Exception exception) when (exception is Storage.Bolt.BoltDamagedException or SnapshotRefusedException)
+        catch (Exception exception) when (exception is Snapshots.Bolt.BoltDamagedException or SnapshotRefusedException)
         {
             // The snapshot was rejected.
         }
@@ -374,7 +375,8 @@ public abstract partial class ReplicaTests
     }
 
     private static List<string> Watched(ReplicaView view, long first) =>
-        [.. view.WatchedEvents(new EventPlace(first), long.MaxValue).Select(change => $"{change.Sub} {view.ReadEvent(change, withPrevious: true)}")];
+        [.. view.WatchedEvents(new EventPosition(first), long.MaxValue).Select(
+            change => $"{change.Sub} {view.ReadEvent(change, withPrevious: true)}")];
 
     // Entries at or before the compacted revision may or may not be stored.
     private static List<(Family Family, byte[] Key, byte[] Value)> MeaningfulEntries(IStore store, long compacted)

@@ -1,4 +1,4 @@
-using Granary.Storage.Replicas;
+using Granary.Storage.Binary;
 using Granary.Storage.Stores;
 using Granary.Storage.Stores.Rocks;
 

@@ -1,6 +1,7 @@
 using System.Text;
 using Granary.Mvcc.Evaluation;
 using Granary.Mvcc.Keys;
+using Granary.Storage.Binary;
 using Granary.Storage.Migrations;
 using Granary.Storage.Replicas;
 using Granary.Storage.Stores;
@@ -57,7 +58,9 @@ public sealed class Format1StepTests : IDisposable
         Assert.Empty(view.AttachedKeys(LeaseId));
         Assert.Equal(keysAtOldestRevision, Keys(view, oldest));
         Assert.Equal("c", Keys(view, view.Revision));
-        Assert.Equal(events, string.Join(' ', view.WatchedEvents(new EventPlace(oldest), view.Revision).Select(change => Text(view.ReadEvent(change, withPrevious: true)))));
+        Assert.Equal(
+            events, string.Join(' ', view.WatchedEvents(new EventPosition(oldest), view.Revision).Select(
+                change => Text(view.ReadEvent(change, withPrevious: true)))));
     }
 
     [Fact]

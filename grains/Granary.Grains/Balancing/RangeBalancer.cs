@@ -1,4 +1,5 @@
 using Granary.Grains.KeyRanges;
+using Granary.Grains.Usage;
 using Granary.Mvcc.Auth;
 using Granary.Mvcc.Errors;
 using Granary.Mvcc.Keys;

@@ -1,4 +1,5 @@
 using Google.Protobuf;
+using Granary.Grains.Usage;
 using Granary.Mvcc.Keys;
 
 namespace Granary.Grains.Balancing;

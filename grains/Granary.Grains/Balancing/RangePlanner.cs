@@ -1,6 +1,8 @@
 using Google.Protobuf;
+using Granary.Grains.KeyRanges;
+using Granary.Grains.Usage;
 using Granary.Mvcc.Keys;
-using Granary.Storage.Usage;
+using Granary.Storage.Replicas;
 
 namespace Granary.Grains.Balancing;
 

@@ -10,6 +10,7 @@ using Granary.Grains.Watches;
 using Granary.Replication.Commits;
 using Granary.Replication.Engines;
 using Granary.Replication.Roles;
+using Granary.Replication.Transitions;
 using Granary.Storage.Replicas;
 using Granary.Streams;
 using Microsoft.Extensions.DependencyInjection;

@@ -1,5 +1,5 @@
 using System.Diagnostics;
-using Granary.Grains.Balancing;
+using Granary.Grains.Usage;
 using Granary.Mvcc.Errors;
 using Granary.Mvcc.Evaluation;
 using Granary.Mvcc.Keys;
@@ -70,7 +70,7 @@ internal sealed class BatchCommitter(long term, IReadOnlyList<RangeId> ranges, R
     /// Commits or fails a large deletion that was evaluated in the background. After its last optimistic attempt it is re-evaluated here, which blocks the ranges.
     /// </summary>
     /// <returns>False if its read set has changed, and it must be evaluated in the background again.</returns>
-    public async Task<bool> TryCommit(LargeDeletion large)
+    public async Task<bool> TryCommit(BulkDeletionWrite large)
     {
         var write = large.Write;
         try
@@ -91,7 +91,7 @@ internal sealed class BatchCommitter(long term, IReadOnlyList<RangeId> ranges, R
             }
 
             metrics.Conflicts.Add(1);
-            if (++write.Attempts < LargeDeletion.MaxAttempts)
+            if (++write.Attempts < BulkDeletionWrite.MaxAttempts)
             {
                 return false;
             }

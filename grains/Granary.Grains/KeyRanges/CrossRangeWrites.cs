@@ -112,7 +112,7 @@ internal sealed class CrossRangeWrites
         {
             for (var isDone = false; !isDone;)
             {
-                using var large = new LargeDeletion(write, _replica.View(), _options.MaxBatchChanges);
+                using var large = new BulkDeletionWrite(write, _replica.View(), _options.MaxBatchChanges);
                 await large.Evaluate();
                 await using var latch = _newLatch();
                 await latch.Acquire(view => PositionsOf([write], view));

@@ -35,7 +35,7 @@ internal sealed class KeyRangeGrain : Grain, IKeyRangeGrain
     private readonly RangeWriters _writers;
     private readonly LocalRangeWriter _writer;
     private readonly LatchQueue _latches;
-    private readonly LargeDeletionQueue _large;
+    private readonly BulkDeletionQueue _large;
     private readonly BatchCommitter _committer;
     private readonly List<PendingWrite> _batch = [];
     private Task _pump = Task.CompletedTask;
@@ -53,7 +53,7 @@ internal sealed class KeyRangeGrain : Grain, IKeyRangeGrain
         _writers = writers;
         _writer = writers.Own(_key);
         _latches = new LatchQueue(latches, options.LatchCheckInterval);
-        _large = new LargeDeletionQueue(replica, options.MaxBatchChanges, PumpIfIdle);
+        _large = new BulkDeletionQueue(replica, options.MaxBatchChanges, PumpIfIdle);
         _committer = new BatchCommitter(KeyRangeGrainKey.Term(_key), [KeyRangeGrainKey.Range(_key)], replica, log, options, metrics)
         {
             OnLarge = _large.Add,

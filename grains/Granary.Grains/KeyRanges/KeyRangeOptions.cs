@@ -1,5 +1,4 @@
-using Granary.Grains.Balancing;
-using Granary.Grains.Hosting;
+using Granary.Grains.Maintenance;
 
 namespace Granary.Grains.KeyRanges;
 

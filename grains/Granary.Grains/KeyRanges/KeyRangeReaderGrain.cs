@@ -33,7 +33,7 @@ internal sealed class KeyRangeReaderGrain(Replica replica, ScanSlots slots, KeyR
         var goesOn = false;
         try
         {
-            EtcdException.ThrowIf(AccessRules.Check(view, caller, request));
+            EtcdException.ThrowIf(RequestAccess.Check(view, caller, request));
             evaluation = new RangeEvaluation(request, view);
             if (evaluation.Step(EntriesPerStep))
             {
@@ -62,7 +62,7 @@ internal sealed class KeyRangeReaderGrain(Replica replica, ScanSlots slots, KeyR
         var goesOn = false;
         try
         {
-            EtcdException.ThrowIf(AccessRules.Check(view, caller, request));
+            EtcdException.ThrowIf(RequestAccess.Check(view, caller, request));
             evaluation = new ChunkEvaluation(view, request, from, maxKeyValues);
             if (evaluation.Step(EntriesPerTurn))
             {
@@ -92,7 +92,7 @@ internal sealed class KeyRangeReaderGrain(Replica replica, ScanSlots slots, KeyR
             try
             {
                 using var view = replica.View();
-                EtcdException.ThrowIf(AccessRules.Check(view, caller, request));
+                EtcdException.ThrowIf(RequestAccess.Check(view, caller, request));
                 var response = new BatchEvaluation(view) { OnRead = reservation?.NewCounter() }.Txn(request, cancellationToken);
                 metrics.Txns.Add(1);
                 reservation?.EndReading();

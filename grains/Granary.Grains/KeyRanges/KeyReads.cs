@@ -23,7 +23,7 @@ public sealed class KeyReads(Replica replica, KeyRangeMetrics metrics)
         var start = Stopwatch.GetTimestamp();
         using var span = GrainTrace.StartWork("evaluate", GrainTrace.Caller());
         using var view = replica.View();
-        EtcdException.ThrowIf(AccessRules.Check(view, caller, request));
+        EtcdException.ThrowIf(RequestAccess.Check(view, caller, request));
         var response = RangeEvaluation.Run(request, view, cancellationToken);
         metrics.CountRange(start);
         return response;

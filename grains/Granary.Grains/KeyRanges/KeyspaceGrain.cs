@@ -1,5 +1,4 @@
 using Google.Protobuf;
-using Granary.Grains.Hosting;
 using Granary.Grains.Placement;
 using Granary.Mvcc.Auth;
 using Granary.Mvcc.Errors;

@@ -1,6 +1,6 @@
 using System.Diagnostics.Metrics;
 using Google.Protobuf;
-using Granary.Grains.Balancing;
+using Granary.Grains.Usage;
 using Granary.Mvcc.Auth;
 using Granary.Protos;
 using Granary.Replication.Commits;

@@ -91,7 +91,7 @@ internal sealed class PendingWrite : IDisposable
             _response = evaluation.Write(_request, _caller, _cancellationToken);
             _reservation?.EndReading();
         }
-        catch (LargeDeletionException)
+        catch (BulkDeletionException)
         {
             return false;
         }

@@ -1,5 +1,5 @@
 using System.Collections.Concurrent;
-using Granary.Grains.Balancing;
+using Granary.Grains.Usage;
 using Granary.Replication.Commits;
 using Granary.Storage.Replicas;
 using Orleans;

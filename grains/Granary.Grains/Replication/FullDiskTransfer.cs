@@ -1,4 +1,4 @@
-using Granary.Replication.Roles;
+using Granary.Replication.Transitions;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
 using Orleans.Runtime;

@@ -26,7 +26,7 @@ public sealed class MemberDirectory(IClusterEngine engine, TimeProvider time, IL
 
     protected override async Task ExecuteAsync(CancellationToken stoppingToken)
     {
-        var retries = new RetryLog(engine.Place, logger);
+        var retries = new RetryLog(engine.Location, logger);
         using var timer = new PeriodicTimer(RefreshInterval, time);
         while (await timer.WaitForNextTickAsync(stoppingToken))
         {

@@ -1,6 +1,7 @@
 using Google.Protobuf;
 using Granary.Grains.Placement;
 using Granary.Grains.Usage;
+using Granary.Grains.Watches;
 using Granary.Replication.Commits;
 using Granary.Replication.Roles;
 using Granary.Storage.Replicas;

@@ -1,3 +1,4 @@
+using Granary.Grains.Maintenance;
 using Granary.Mvcc.Keys;
 using Granary.Protos;
 using Granary.Storage.Replicas;
@@ -36,7 +37,8 @@ internal sealed class CatchUpPass(int maxChanges)
     /// <summary>Adds a watcher if this pass covers its position. Returns false otherwise.</summary>
     public bool TryAdd(Watcher watcher)
     {
-        if (!IsEmpty && (watcher.Place.IsBefore(First.Place) || watcher.Next > First.Next + maxChanges || watcher.PinsHistory != _pinsHistory))
+        if (!IsEmpty
+            && (watcher.Position.IsBefore(First.Position) || watcher.Next > First.Next + maxChanges || watcher.PinsHistory != _pinsHistory))
         {
             return false;
         }
@@ -55,28 +57,28 @@ internal sealed class CatchUpPass(int maxChanges)
         CompactedRevision = view.CompactedRevision;
 
         // Checked after opening the view: history that is still kept now is in the view.
-        var next = _parts[0].Place.Revision;
+        var next = _parts[0].Position.Revision;
         var isKept = _pinsHistory && pin.IsKept(next) && next > replica.Content.CompactedRevision;
         var readable = isKept ? Math.Min(next - 1, view.CompactedRevision) : view.CompactedRevision;
         var index = new KeyRangeIndex<List<Part>>();
-        EventPlace? from = null;
+        EventPosition? from = null;
         foreach (var part in _parts)
         {
-            part.IsCompacted = part.Place.Revision < readable;
+            part.IsCompacted = part.Position.Revision < readable;
             if (!part.IsCompacted)
             {
                 index.GetOrAdd(part.Watcher.Keys, static () => new List<Part>(1)).Add(part);
-                from = from is { } first && !part.Place.IsBefore(first) ? first : part.Place;
+                from = from is { } first && !part.Position.IsBefore(first) ? first : part.Position;
             }
         }
 
-        if (from is { } place)
+        if (from is { } position)
         {
-            Read(view, place, readable, index);
+            Read(view, position, readable, index);
         }
     }
 
-    private void Read(ReplicaView view, EventPlace place, long readable, KeyRangeIndex<List<Part>> index)
+    private void Read(ReplicaView view, EventPosition position, long readable, KeyRangeIndex<List<Part>> index)
     {
         var matches = new List<List<Part>>();
         var (scanned, bytes) = (0, 0);
@@ -84,14 +86,16 @@ internal sealed class CatchUpPass(int maxChanges)
         // The counters at the start of the current revision, and whether the pass was cut within it.
         var (scannedBefore, bytesBefore, isCut) = (0, 0, false);
         var isFull = false;
-        foreach (var change in readable < view.CompactedRevision ? view.Events(place, view.Revision) : view.WatchedEvents(place, view.Revision))
+        foreach (var change in readable < view.CompactedRevision
+            ? view.Events(position, view.Revision)
+            : view.WatchedEvents(position, view.Revision))
         {
-            if (change.Revision != place.Revision)
+            if (change.Revision != position.Revision)
             {
-                place = new EventPlace(change.Revision);
+                position = new EventPosition(change.Revision);
                 if (scanned >= maxChanges || bytes >= MaxBytes || isFull)
                 {
-                    Complete(place);
+                    Complete(position);
                     return;
                 }
 
@@ -100,14 +104,14 @@ internal sealed class CatchUpPass(int maxChanges)
             else if (!isCut && (scanned - scannedBefore >= maxChanges || bytes - bytesBefore >= MaxBytes))
             {
                 isCut = true;
-                if (Cut(place))
+                if (Cut(position))
                 {
                     return;
                 }
             }
 
             scanned++;
-            var here = new EventPlace(change.Revision, change.Sub);
+            var here = new EventPosition(change.Revision, change.Sub);
             index.FindContaining(change.ChangedKey, matches);
             Event? full = null;
             Event? bare = null;
@@ -116,7 +120,7 @@ internal sealed class CatchUpPass(int maxChanges)
             {
                 foreach (var part in group)
                 {
-                    if (part.IsComplete || here.IsBefore(part.Place) || !part.Watcher.Wants(type))
+                    if (part.IsComplete || here.IsBefore(part.Position) || !part.Watcher.Wants(type))
                     {
                         continue;
                     }
@@ -142,30 +146,30 @@ internal sealed class CatchUpPass(int maxChanges)
             }
 
             matches.Clear();
-            place = EventPlace.Behind(change);
+            position = EventPosition.Behind(change);
         }
 
-        Complete(new EventPlace(view.Revision + 1), view.Revision);
+        Complete(new EventPosition(view.Revision + 1), view.Revision);
     }
 
     /// <summary>Completes all parts at a position. A client that resumes from a response's header must not skip unsent events.</summary>
-    private void Complete(EventPlace place, long? revision = null)
+    private void Complete(EventPosition position, long? revision = null)
     {
         foreach (var part in _parts)
         {
-            part.Complete(place, revision);
+            part.Complete(position, revision);
         }
     }
 
     /// <summary>Ends the pass within a large revision for the watchers that can resume there. Returns true if all of them can.</summary>
-    private bool Cut(EventPlace place)
+    private bool Cut(EventPosition position)
     {
         var all = true;
         foreach (var part in _parts)
         {
-            if (part.CanEndAt(place))
+            if (part.CanEndAt(position))
             {
-                part.Complete(place, null);
+                part.Complete(position, null);
             }
 
             all &= part.IsComplete;
@@ -184,7 +188,7 @@ internal sealed class CatchUpPass(int maxChanges)
         /// <summary>
         /// The first event not yet delivered to the watcher. Once the part is complete, its response counts as delivered.
         /// </summary>
-        public EventPlace Place { get; private set; } = watcher.Place;
+        public EventPosition Position { get; private set; } = watcher.Position;
 
         public bool IsCompacted { get; set; }
 
@@ -215,11 +219,11 @@ internal sealed class CatchUpPass(int maxChanges)
         /// <summary>
         /// Whether the part can end within a revision. A watcher that does not accept fragments gets each revision in one response.
         /// </summary>
-        public bool CanEndAt(EventPlace place) => watcher.MayFragment || LastRevision != place.Revision;
+        public bool CanEndAt(EventPosition position) => watcher.MayFragment || LastRevision != position.Revision;
 
-        /// <param name="place">The position up to which history was read.</param>
+        /// <param name="position">The position up to which history was read.</param>
         /// <param name="revision">The store's revision, if the pass reached it.</param>
-        public void Complete(EventPlace place, long? revision)
+        public void Complete(EventPosition position, long? revision)
         {
             if (IsCompacted || IsComplete)
             {
@@ -227,18 +231,18 @@ internal sealed class CatchUpPass(int maxChanges)
             }
 
             IsComplete = true;
-            if (watcher.IsInFragments && place.Revision > watcher.Next)
+            if (watcher.IsInFragments && position.Revision > watcher.Next)
             {
                 // The last fragment must be sent even if it is empty.
                 Response ??= new WatchResponse { WatchId = watcher.Id };
                 LastRevision = Math.Max(LastRevision, watcher.Next);
             }
 
-            Place = Place.IsBefore(place) ? place : Place;
+            Position = Position.IsBefore(position) ? position : Position;
             if (Response is not null)
             {
                 Response.Header = new ResponseHeader { Revision = revision ?? LastRevision };
-                Response.Fragment = LastRevision == place.Revision;
+                Response.Fragment = LastRevision == position.Revision;
             }
         }
     }

@@ -72,12 +72,12 @@ internal sealed class CatchUpScheduler(WatcherStates states, PinningWatchers pin
                 watcher.IsInFragments = response.Fragment;
             }
 
-            if (watcher.PinsHistory && watcher.Place != part.Place)
+            if (watcher.PinsHistory && watcher.Position != part.Position)
             {
                 pins.RecordProgress();
             }
 
-            watcher.Place = part.Place;
+            watcher.Position = part.Position;
             states.JoinOrQueue(watcher, position);
         }
     }

@@ -1,3 +1,5 @@
+using Granary.Grains.Maintenance;
+
 namespace Granary.Grains.Watches;
 
 /// <summary>The watchers whose pending catch-up pins history. Not thread-safe.</summary>

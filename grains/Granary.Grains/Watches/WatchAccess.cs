@@ -1,5 +1,6 @@
 using Granary.Mvcc.Auth;
 using Granary.Mvcc.Errors;
+using Granary.Mvcc.Evaluation;
 using Granary.Protos;
 
 namespace Granary.Grains.Watches;

@@ -1,4 +1,5 @@
 using Google.Protobuf;
+using Granary.Grains.Maintenance;
 using Granary.Grains.Placement;
 using Granary.Grains.Usage;
 using Granary.Mvcc.Auth;

@@ -19,7 +19,7 @@ internal sealed class Watcher
         PrevKv = request.PrevKv;
         MayFragment = request.Fragment;
         WantsProgress = request.ProgressNotify;
-        Place = new EventPlace(next);
+        Position = new EventPosition(next);
         foreach (var filter in request.Filters)
         {
             _noPut |= filter == WatchCreateRequest.Types.FilterType.Noput;
@@ -43,10 +43,10 @@ internal sealed class Watcher
     public bool WantsProgress { get; }
 
     /// <summary>The first event not yet delivered. It can be inside a revision only while the watcher is lagging.</summary>
-    public EventPlace Place { get; set; }
+    public EventPosition Position { get; set; }
 
     /// <summary>The first revision not yet fully delivered. Nothing below it is ever sent.</summary>
-    public long Next => Place.Revision;
+    public long Next => Position.Revision;
 
     /// <summary>
     /// Whether the watcher lags through no fault of its client, for example because a commit was too large to deliver or was skipped. Its pending

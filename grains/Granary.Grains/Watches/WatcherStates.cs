@@ -34,7 +34,7 @@ internal sealed class WatcherStates
     /// <summary>Adds a watcher to the live group if it has passed the hub's position, and otherwise queues it for a catch-up pass.</summary>
     public void JoinOrQueue(Watcher watcher, long position)
     {
-        if (watcher.Next > position && watcher.Place.Sub == 0)
+        if (watcher.Next > position && watcher.Position.Sub == 0)
         {
             Move(watcher, WatcherState.Synced);
         }
@@ -47,7 +47,7 @@ internal sealed class WatcherStates
     /// <summary>Moves a watcher out of the live group through no fault of its client, and pins the history that it needs.</summary>
     public void CatchUpPinned(Watcher watcher, long next)
     {
-        watcher.Place = new EventPlace(next);
+        watcher.Position = new EventPosition(next);
         _pins.Add(watcher);
         Queue(watcher);
     }
@@ -90,7 +90,7 @@ internal sealed class WatcherStates
 
     private void FallBehind(Watcher watcher, long next)
     {
-        watcher.Place = new EventPlace(next);
+        watcher.Position = new EventPosition(next);
         if (watcher.Stream.SendBuffer.IsInFragmentsOfOther(watcher.Id))
         {
             // Another watcher's fragments block the buffer; the client itself may not be slow.

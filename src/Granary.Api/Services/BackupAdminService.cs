@@ -2,7 +2,7 @@ using Granary.Api.Calls;
 using Granary.Api.Identity;
 using Granary.Api.Routing;
 using Granary.Backup.Uploading;
-using Granary.Mvcc.Auth;
+using Granary.Mvcc.Evaluation;
 using Granary.Protos.Admin;
 using Granary.Storage.Replicas;
 

@@ -1,5 +1,6 @@
 using Granary.Api.Calls;
 using Granary.Api.Identity;
+using Granary.Api.Membership;
 using Granary.Api.Routing;
 using Granary.Mvcc.Errors;
 using Granary.Protos;

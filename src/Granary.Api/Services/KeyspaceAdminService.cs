@@ -1,11 +1,13 @@
 using Google.Protobuf;
 using Granary.Api.Calls;
 using Granary.Api.Identity;
+using Granary.Api.Membership;
 using Granary.Api.Routing;
 using Granary.Api.Usage;
 using Granary.Grains.KeyRanges;
 using Granary.Mvcc.Auth;
 using Granary.Mvcc.Errors;
+using Granary.Mvcc.Evaluation;
 using Granary.Mvcc.Keys;
 using Granary.Mvcc.Limits;
 using Granary.Protos.Admin;

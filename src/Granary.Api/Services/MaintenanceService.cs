@@ -2,6 +2,7 @@ using System.Globalization;
 using Granary.Api.Calls;
 using Granary.Api.Health;
 using Granary.Api.Identity;
+using Granary.Api.Membership;
 using Granary.Api.Routing;
 using Granary.Grains.Maintenance;
 using Granary.Mvcc.Errors;

@@ -5,8 +5,9 @@ using Granary.Api.Calls;
 using Granary.Api.Identity;
 using Granary.Api.Routing;
 using Granary.Protos;
+using Granary.Snapshots;
+using Granary.Snapshots.Ordering;
 using Granary.Storage.Replicas;
-using Granary.Storage.Snapshots;
 using Grpc.Core;
 
 namespace Granary.Api.Services;

@@ -1,8 +1,9 @@
 using Google.Protobuf;
+using Granary.Api.Membership;
 using Granary.Api.Routing;
-using Granary.Api.Services;
 using Granary.Grains.Replication;
 using Granary.Grains.Usage;
+using Granary.Grains.Watches;
 using Granary.Replication.Engines;
 
 namespace Granary.Api.Usage;

@@ -1,7 +1,7 @@
 using System.Globalization;
 using Google.Protobuf;
 using Granary.Mvcc.Keys;
-using Granary.Storage.Usage;
+using Granary.Storage.Replicas;
 
 namespace Granary.Api.Usage;
 

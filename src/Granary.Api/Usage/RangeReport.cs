@@ -3,7 +3,6 @@ using Granary.Grains.Usage;
 using Granary.Mvcc.Keys;
 using Granary.Protos.Admin;
 using Granary.Storage.Replicas;
-using Granary.Storage.Usage;
 
 namespace Granary.Api.Usage;
 

@@ -2,6 +2,7 @@ using Google.Protobuf;
 using Granary.Api.Calls;
 using Granary.Grains.Usage;
 using Granary.Mvcc.Auth;
+using Granary.Mvcc.Evaluation;
 using Granary.Mvcc.Keys;
 using Granary.Protos.Admin;
 using Granary.Storage.Replicas;

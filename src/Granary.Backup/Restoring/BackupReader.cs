@@ -4,6 +4,7 @@ using Google.Protobuf;
 using Granary.Backup.Format;
 using Granary.Backup.Histories;
 using Granary.Backup.Targets;
+using Granary.Storage.Binary;
 using Granary.Storage.Replicas;
 
 namespace Granary.Backup.Restoring;

@@ -1,7 +1,8 @@
 using Granary.Backup.Histories;
 using Granary.Files;
+using Granary.Snapshots;
+using Granary.Storage.Copies;
 using Granary.Storage.Replicas;
-using Granary.Storage.Snapshots;
 using Granary.Storage.Stores.Rocks;
 
 namespace Granary.Backup.Restoring;

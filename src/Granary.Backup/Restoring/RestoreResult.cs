@@ -1,5 +1,5 @@
 using Granary.Backup.Histories;
-using Granary.Storage.Snapshots;
+using Granary.Storage.Copies;
 
 namespace Granary.Backup.Restoring;
 

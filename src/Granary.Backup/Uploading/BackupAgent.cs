@@ -1,8 +1,9 @@
 using Granary.Backup.Format;
 using Granary.Backup.Targets;
 using Granary.Replication.Roles;
+using Granary.Snapshots;
+using Granary.Snapshots.Ordering;
 using Granary.Storage.Replicas;
-using Granary.Storage.Snapshots;
 using Microsoft.Extensions.Logging;
 
 namespace Granary.Backup.Uploading;

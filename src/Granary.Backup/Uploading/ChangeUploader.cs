@@ -1,5 +1,6 @@
 using Granary.Backup.Format;
 using Granary.Backup.Targets;
+using Granary.Storage.Binary;
 using Granary.Storage.Replicas;
 
 namespace Granary.Backup.Uploading;

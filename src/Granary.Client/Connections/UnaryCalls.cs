@@ -22,7 +22,7 @@ internal sealed class UnaryCalls(CallInvoker invoker, TimeSpan connectTimeout) :
         where TRequest : IMessage
         where TResponse : class, IMessage<TResponse>
     {
-        ObjectDisposedException.ThrowIf(_isDisposed, typeof(GranaryClient));
+        ObjectDisposedException.ThrowIf(_isDisposed, this);
         if (timeout <= TimeSpan.Zero)
         {
             throw NotSent("The deadline expired before the request was sent.");
@@ -48,7 +48,7 @@ internal sealed class UnaryCalls(CallInvoker invoker, TimeSpan connectTimeout) :
         }
         catch (RpcException exception) when (!cancellationToken.IsCancellationRequested)
         {
-            ObjectDisposedException.ThrowIf(_isDisposed, typeof(GranaryClient));
+            ObjectDisposedException.ThrowIf(_isDisposed, this);
             throw exception.Status switch
             {
                 { StatusCode: StatusCode.Cancelled or StatusCode.DeadlineExceeded } when outgoing.TryAbandon() => NotSent(ConnectTimedOut),

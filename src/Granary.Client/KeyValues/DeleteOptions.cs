@@ -5,6 +5,8 @@ namespace Granary.Client;
 /// <summary>Options for deleting keys.</summary>
 public sealed record DeleteOptions
 {
+    internal static readonly DeleteOptions Default = new();
+
     /// <summary>Whether to return the deleted key-values.</summary>
     public bool ReturnPrevious { get; init; }
 

@@ -5,6 +5,8 @@ namespace Granary.Client;
 /// <summary>Options for putting a key.</summary>
 public sealed record PutOptions
 {
+    internal static readonly PutOptions Default = new();
+
     /// <summary>The ID of the lease to attach the key to, or 0 for none. The key is deleted when the lease expires or is revoked.</summary>
     public long LeaseId { get; init; }
 

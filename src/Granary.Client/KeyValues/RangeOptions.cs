@@ -5,6 +5,8 @@ namespace Granary.Client;
 /// <summary>Options for reading a range: revision, limit, filters and sort order.</summary>
 public sealed record RangeOptions
 {
+    internal static readonly RangeOptions Default = new();
+
     /// <summary>The maximum number of key-values to return, or 0 for no limit.</summary>
     public long Limit { get; init; }
 

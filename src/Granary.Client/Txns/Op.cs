@@ -7,15 +7,15 @@ public static class Op
 {
     /// <summary>Creates or updates a key.</summary>
     public static Operation Put(Bytes key, Bytes value, PutOptions? options = null) =>
-        new(new RequestOp { RequestPut = (options ?? GranaryClient.PutDefaults).Request(key, value) });
+        new(new RequestOp { RequestPut = (options ?? PutOptions.Default).Request(key, value) });
 
     /// <summary>Deletes the keys in a range.</summary>
     public static Operation Delete(KeyRange range, DeleteOptions? options = null) =>
-        new(new RequestOp { RequestDeleteRange = (options ?? GranaryClient.DeleteDefaults).Request(range) });
+        new(new RequestOp { RequestDeleteRange = (options ?? DeleteOptions.Default).Request(range) });
 
     /// <summary>Reads the key-values in a range.</summary>
     public static Operation Range(KeyRange range, RangeOptions? options = null) =>
-        new(new RequestOp { RequestRange = (options ?? GranaryClient.RangeDefaults).Request(range) });
+        new(new RequestOp { RequestRange = (options ?? RangeOptions.Default).Request(range) });
 
     /// <summary>
     /// Creates a nested transaction. Like those of the outer transaction, its conditions are evaluated before any operation is applied.

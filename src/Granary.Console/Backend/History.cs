@@ -30,10 +30,10 @@ internal sealed class History
         ArgumentOutOfRangeException.ThrowIfNotEqual(values.Length, Names.Count);
         lock (_gate)
         {
-            var last = _count == 0 ? 0 : _times[Place(1)];
-            var place = (int)(_count++ % MaxSamples);
-            _times[place] = Math.Max(time.ToUnixTimeMilliseconds(), last + 1);
-            values.CopyTo(_values.AsSpan(place * Names.Count));
+            var last = _count == 0 ? 0 : _times[SlotOf(1)];
+            var slot = (int)(_count++ % MaxSamples);
+            _times[slot] = Math.Max(time.ToUnixTimeMilliseconds(), last + 1);
+            values.CopyTo(_values.AsSpan(slot * Names.Count));
         }
     }
 
@@ -45,7 +45,7 @@ internal sealed class History
         {
             var kept = (int)Math.Min(_count, MaxSamples);
             var wanted = 0;
-            while (wanted < kept && _times[Place(wanted + 1)] > milliseconds)
+            while (wanted < kept && _times[SlotOf(wanted + 1)] > milliseconds)
             {
                 wanted++;
             }
@@ -54,9 +54,9 @@ internal sealed class History
             var values = new float[wanted * Names.Count];
             for (var i = 0; i < wanted; i++)
             {
-                var place = Place(wanted - i);
-                times[i] = _times[place];
-                _values.AsSpan(place * Names.Count, Names.Count).CopyTo(values.AsSpan(i * Names.Count));
+                var slot = SlotOf(wanted - i);
+                times[i] = _times[slot];
+                _values.AsSpan(slot * Names.Count, Names.Count).CopyTo(values.AsSpan(i * Names.Count));
             }
 
             return (times, values);
@@ -64,5 +64,5 @@ internal sealed class History
     }
 
     // The ring position of a sample, counted back from the newest.
-    private int Place(int fromEnd) => (int)((_count - fromEnd) % MaxSamples);
+    private int SlotOf(int fromEnd) => (int)((_count - fromEnd) % MaxSamples);
 }

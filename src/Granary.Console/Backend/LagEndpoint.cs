@@ -1,7 +1,7 @@
 using System.Globalization;
 using System.Net.Sockets;
 using System.Text.Json;
-using Granary.Api.Services;
+using Granary.Api.Membership;
 using Granary.Gateway;
 
 namespace Granary.WebConsole;

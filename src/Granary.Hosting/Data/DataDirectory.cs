@@ -2,11 +2,11 @@ using System.Globalization;
 using System.IO.Enumeration;
 using System.Text;
 using Granary.Files;
-using Granary.Hosting.Configuration;
 using Granary.Log.Segments;
 using Granary.Replication.Migrations;
 using Granary.Replication.Raft.Startup;
-using Granary.Storage.Snapshots;
+using Granary.Settings;
+using Granary.Snapshots;
 
 namespace Granary.Hosting.Data;
 

@@ -1,10 +1,10 @@
 using System.Diagnostics.Metrics;
-using Granary.Hosting.Configuration;
 using Granary.Log.Segments;
 using Granary.Replication.Commits;
 using Granary.Replication.Migrations;
+using Granary.Settings;
+using Granary.Snapshots.Ordering;
 using Granary.Storage.Replicas;
-using Granary.Storage.Snapshots;
 using Granary.Storage.Stores;
 using Granary.Storage.Stores.Lagging;
 using Granary.Storage.Stores.Rocks;

@@ -1,6 +1,6 @@
 using Granary.Replication.Commits;
+using Granary.Snapshots.Ordering;
 using Granary.Storage.Replicas;
-using Granary.Storage.Snapshots;
 
 namespace Granary.Hosting.Data;
 

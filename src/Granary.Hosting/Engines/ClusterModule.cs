@@ -7,7 +7,8 @@ using Granary.Hosting.Metrics;
 using Granary.Hosting.OrleansClients;
 using Granary.Replication.Commits;
 using Granary.Replication.Engines;
-using Granary.Replication.Roles;
+using Granary.Replication.Transitions;
+using Granary.Security.Tls;
 using Orleans.Configuration;
 
 namespace Granary.Hosting.Engines;
@@ -66,18 +67,27 @@ internal abstract class ClusterModule(ServerContext server) : EngineModule(serve
     {
         var (engine, roles, tls) = _opened;
         services.AddGranaryStorage(storage.Replica, roles, engine);
-        if (tls is not null)
+        var logger = Loggers.CreateLogger<ClusterJoin>();
+        if (tls is { IsSelfSigned: true } && engine.Certificates is { } registry)
         {
-            await tls.RegisterCertificate(Options.Name, cancellationToken);
+            var thumbprint = RegisteredPeers.Thumbprint(tls.ServerCertificate.TargetCertificate);
+            await engine.WhenAvailable(
+                async () =>
+                {
+                    await registry.RegisterCertificate(Options.Name, thumbprint);
+                    return true;
+                },
+                logger,
+                cancellationToken);
         }
 
+        var silos = tls is null ? null : new SiloTls(tls, new RegisteredPeers(engine));
         services.AddOptions<SiloConnectionOptions>().Configure<PeerTraffic>((connections, traffic) =>
         {
-            tls?.Secure(connections);
+            silos?.Secure(connections);
             traffic.Count(connections);
         });
 
-        var logger = Loggers.CreateLogger<ClusterJoin>();
         var name = await engine.WhenAvailable(engine.ReadClusterName, logger, cancellationToken);
         services.Configure<ClusterOptions>(cluster => (cluster.ClusterId, cluster.ServiceId) = (name, "granary"));
         SiloIdentity.AddTo(
@@ -89,12 +99,11 @@ internal abstract class ClusterModule(ServerContext server) : EngineModule(serve
         ResourceStack resources, IClusterEngine engine, PeerTls? tls, DiskReplica disk, CommitLogOptions log,
         CancellationToken cancellationToken)
     {
-        tls?.Engine = engine;
         var replica = disk.OpenReplica(Server.Diagnostics.Meters, cancellationToken);
         await disk.Verified;
         var roles = resources.Add(new RoleLoop(engine, replica, Options.Times, log with { Capacity = disk.Capacity }, Loggers));
         engine.ReplicaSource.CatchUp(roles.Follower, cancellationToken);
         _opened = (engine, roles, tls);
-        return new ServerStorage(replica, roles.Log, disk.TemporarySpace, engine.Place);
+        return new ServerStorage(replica, roles.Log, disk.TemporarySpace, engine.Location);
     }
 }

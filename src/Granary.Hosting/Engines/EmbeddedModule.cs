@@ -1,8 +1,8 @@
-using Granary.Hosting.Configuration;
 using Granary.Hosting.Data;
 using Granary.Hosting.Lifetime;
 using Granary.Log.Segments;
 using Granary.Replication.Commits;
+using Granary.Settings;
 using Granary.Storage.Replicas;
 
 namespace Granary.Hosting.Engines;

@@ -1,11 +1,11 @@
 using Google.Protobuf;
-using Granary.Hosting.Configuration;
 using Granary.Hosting.Data;
 using Granary.Hosting.Lifetime;
 using Granary.Hosting.Membership;
 using Granary.Hosting.OrleansClients;
 using Granary.Mvcc.Keys;
 using Granary.Replication.Commits;
+using Granary.Settings;
 
 namespace Granary.Hosting.Engines;
 
@@ -29,6 +29,14 @@ internal abstract class EngineModule(ServerContext server)
         Metrics = new CommitLogMetrics(server.Diagnostics.Meters),
         SlowThreshold = server.Options.WarningApplyDuration,
     };
+
+    /// <summary>As in etcd, a member's data directory takes precedence over the flags of the first start.</summary>
+    /// <exception cref="SettingsException">The peer settings cannot be used.</exception>
+    public static ServerOptions ByDirectory(ServerOptions options)
+    {
+        var raft = DataDirectory.RaftIn(options.EffectiveDataDirectory);
+        return options.Engine == Engine.Embedded && (raft.Exists || raft.HasAddedMember) ? EngineChoice.AsRaft(options) : options;
+    }
 
     public static EngineModule For(ServerContext server) => server.Options.Engine switch
     {

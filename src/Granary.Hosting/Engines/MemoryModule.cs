@@ -1,10 +1,10 @@
-using Granary.Hosting.Configuration;
 using Granary.Hosting.Data;
 using Granary.Hosting.Lifetime;
 using Granary.Log;
 using Granary.Replication.Commits;
+using Granary.Settings;
+using Granary.Snapshots.Ordering;
 using Granary.Storage.Replicas;
-using Granary.Storage.Snapshots;
 using Granary.Storage.Stores.Memory;
 
 namespace Granary.Hosting.Engines;

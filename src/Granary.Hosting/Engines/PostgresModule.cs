@@ -1,9 +1,9 @@
-using Granary.Hosting.Configuration;
 using Granary.Hosting.Data;
 using Granary.Hosting.Lifetime;
 using Granary.Hosting.Membership;
 using Granary.Replication.Engines;
 using Granary.Replication.Postgres;
+using Granary.Settings;
 
 namespace Granary.Hosting.Engines;
 
@@ -49,12 +49,12 @@ internal sealed partial class PostgresModule(ServerContext server) : ClusterModu
         ResourceStack resources, DataDirectory directory, bool fromScratch, CancellationToken cancellationToken)
     {
         var disk = LockReplica(resources, directory, cancellationToken);
-        var tls = PeerTls.Of(Options, Loggers);
+        var tls = SiloTls.Load(Options.ListenPeerUrls[0], Options, Loggers);
         var engine = resources.Add(new PostgresEngine(Options.Postgres, Options.Times, Loggers, cancellationToken));
         engine.Seed(disk.OpenStore(), fromScratch, cancellationToken);
         directory.MarkSharedLog();
         var storage = await Follow(resources, engine, tls, disk, LogOptions, cancellationToken);
         RemovedMember.Refuse(directory, Options, await engine.WhenAvailable(engine.Members.List, Logger, cancellationToken));
-        return storage with { Location = $"{engine.Place}, replica in {directory.Path}" };
+        return storage with { Location = $"{engine.Location}, replica in {directory.Path}" };
     }
 }

@@ -1,9 +1,9 @@
-using Granary.Hosting.Configuration;
 using Granary.Hosting.Data;
 using Granary.Hosting.Lifetime;
 using Granary.Hosting.Membership;
 using Granary.Hosting.OrleansClients;
 using Granary.Replication.Raft;
+using Granary.Settings;
 using Granary.Streams;
 using Orleans.Configuration;
 using Orleans.Runtime;
@@ -69,9 +69,9 @@ internal sealed class RaftModule(ServerContext server) : ClusterModule(server)
             Directory.Delete(directory.Log, recursive: true);
         }
 
-        var tls = PeerTls.Of(Options, Loggers);
+        var tls = SiloTls.Load(Options.ListenPeerUrls[0], Options, Loggers);
         var store = disk.OpenStore();
-        var settings = RaftSettings.ForEngine(Options, directory.Raft, tls) with { FailsOverGrains = FailsOverGrains };
+        var settings = RaftEngineSettings.Of(Options, directory.Raft, tls) with { FailsOverGrains = FailsOverGrains };
         _engine = resources.Add(await RaftEngine.Start(settings, store, Loggers, cancellationToken));
         _engine.Observe(Server.Diagnostics.Meters);
         _engine.Seed(store, fromScratch: false, cancellationToken);
@@ -79,7 +79,7 @@ internal sealed class RaftModule(ServerContext server) : ClusterModule(server)
         // The engine flushes the replica itself, in every role.
         var log = LogOptions with { InitialClusterId = _engine.ClusterId, MaxReplayBytes = long.MaxValue };
         var storage = await Follow(resources, _engine, tls, disk, log, cancellationToken);
-        return storage with { Location = $"{directory.Path}, member {_engine.MemberId:x} of {_engine.Place}" };
+        return storage with { Location = $"{directory.Path}, member {_engine.MemberId:x} of {_engine.Location}" };
     }
 
     public override async Task AddStorage(IServiceCollection services, ServerStorage storage, CancellationToken cancellationToken)
@@ -113,7 +113,7 @@ internal sealed class RaftModule(ServerContext server) : ClusterModule(server)
         // A server without an ID was killed during its first start, before it had written anything.
         if (replica.State.ClusterId != 0)
         {
-            await Founding.Grow(RaftSettings.ForEngine(Options, directory.Raft, tls: null), replica.State);
+            await Founding.Grow(RaftEngineSettings.Of(Options, directory.Raft, tls: null), replica.State);
         }
     }
 }

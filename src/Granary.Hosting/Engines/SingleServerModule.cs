@@ -1,5 +1,5 @@
 using System.Net;
-using Granary.Api.Services;
+using Granary.Api.Membership;
 using Granary.Grains.Hosting;
 using Granary.Hosting.Data;
 using Granary.Hosting.Lifetime;

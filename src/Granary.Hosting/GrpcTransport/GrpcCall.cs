@@ -1,6 +1,6 @@
 using Granary.Gateway;
 using Granary.Grains.KeyRanges;
-using Granary.Hosting.Tls;
+using Granary.Security.Tls;
 using Microsoft.AspNetCore.Http.Features;
 
 namespace Granary.Hosting.GrpcTransport;

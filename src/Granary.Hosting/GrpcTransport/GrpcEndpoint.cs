@@ -3,7 +3,7 @@ using System.Diagnostics;
 using Granary.Api.Calls;
 using Granary.Api.Metrics;
 using Granary.Api.Pipeline;
-using Granary.Hosting.Configuration;
+using Granary.Settings;
 using Grpc.AspNetCore.Server.Model;
 using Grpc.Core;
 using Grpc.Reflection;

@@ -2,6 +2,7 @@ using System.Globalization;
 using System.Text.Json;
 using Granary.Gateway;
 using Granary.Replication.Roles;
+using Granary.Settings;
 using Granary.Storage.Replicas;
 
 namespace Granary.Hosting.Http;

@@ -1,8 +1,8 @@
 using Granary.Gateway;
 using Granary.Gateway.PlainKeys;
-using Granary.Hosting.Configuration;
 using Granary.Hosting.Listening;
-using Granary.Hosting.Tls;
+using Granary.Security.Tls;
+using Granary.Settings;
 using Granary.WebConsole;
 using Granary.WebConsole.GrainDashboard;
 using Grpc.Core;

@@ -2,11 +2,11 @@ using System.Diagnostics;
 using Granary.Api.Calls;
 using Granary.Gateway;
 using Granary.Gateway.PlainKeys;
-using Granary.Hosting.Configuration;
 using Granary.Hosting.GrpcTransport;
 using Granary.Hosting.Health;
 using Granary.Hosting.Listening;
 using Granary.Hosting.Metrics;
+using Granary.Settings;
 using Granary.WebConsole;
 using Grpc.Core;
 

@@ -1,5 +1,5 @@
-using Granary.Hosting.Configuration;
 using Granary.Hosting.Logging;
+using Granary.Settings;
 
 namespace Granary.Hosting.Lifetime;
 
@@ -8,5 +8,8 @@ namespace Granary.Hosting.Lifetime;
 /// <param name="IsProgram">Whether the process exists only for this server, and notifies systemd of its state.</param>
 internal sealed record ServerContext(ServerOptions Options, Diagnostics Diagnostics, Action<ISiloBuilder>? ConfigureSilo, bool IsProgram)
 {
+    /// <summary>How long a stopping server continues to serve the calls in flight.</summary>
+    public static readonly TimeSpan ShutdownTimeout = TimeSpan.FromSeconds(10);
+
     public ServerRestart Restart { get; } = new(Diagnostics.Logger);
 }

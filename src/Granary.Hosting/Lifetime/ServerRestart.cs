@@ -1,4 +1,4 @@
-using Granary.Hosting.Configuration;
+using Granary.Settings;
 
 namespace Granary.Hosting.Lifetime;
 

@@ -1,5 +1,5 @@
-using Granary.Api.Services;
-using Granary.Hosting.Configuration;
+using Granary.Api.Membership;
+using Granary.Settings;
 using Microsoft.AspNetCore.Server.Kestrel.Core;
 
 namespace Granary.Hosting.Listening;

@@ -1,9 +1,8 @@
 using System.Net;
 using System.Net.Sockets;
 using Granary.Files;
-using Granary.Hosting.Configuration;
-using Granary.Hosting.Http;
-using Granary.Hosting.Tls;
+using Granary.Security.Tls;
+using Granary.Settings;
 using Microsoft.AspNetCore.Server.Kestrel.Core;
 using Microsoft.AspNetCore.Server.Kestrel.Transport.Sockets;
 

@@ -1,6 +1,6 @@
 using System.Buffers;
-using Granary.Hosting.Configuration;
-using Granary.Hosting.Tls;
+using Granary.Security.Tls;
+using Granary.Settings;
 using Microsoft.AspNetCore.Connections;
 using Microsoft.AspNetCore.Connections.Features;
 using Microsoft.AspNetCore.Http.Features;

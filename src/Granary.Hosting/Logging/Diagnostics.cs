@@ -1,5 +1,5 @@
 using System.Diagnostics.Metrics;
-using Granary.Hosting.Configuration;
+using Granary.Settings;
 
 namespace Granary.Hosting.Logging;
 

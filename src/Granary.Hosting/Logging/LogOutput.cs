@@ -1,4 +1,4 @@
-using Granary.Hosting.Configuration;
+using Granary.Settings;
 using Microsoft.Extensions.Logging.Console;
 
 namespace Granary.Hosting.Logging;

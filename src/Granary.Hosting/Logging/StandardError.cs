@@ -1,5 +1,5 @@
 using System.Runtime.InteropServices;
-using Granary.Hosting.Configuration;
+using Granary.Settings;
 
 namespace Granary.Hosting.Logging;
 

@@ -1,9 +1,10 @@
 using Granary.Api;
 using Granary.Grains.Replication;
-using Granary.Hosting.Configuration;
 using Granary.Hosting.Data;
 using Granary.Replication.Engines;
 using Granary.Replication.Roles;
+using Granary.Replication.Transitions;
+using Granary.Settings;
 using Orleans.Runtime;
 
 namespace Granary.Hosting.Membership;

@@ -1,7 +1,7 @@
 using System.Net;
 using System.Net.Sockets;
-using Granary.Hosting.Configuration;
 using Granary.Replication.Engines;
+using Granary.Settings;
 
 namespace Granary.Hosting.Membership;
 

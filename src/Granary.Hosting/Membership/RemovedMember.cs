@@ -1,6 +1,6 @@
-using Granary.Hosting.Configuration;
 using Granary.Hosting.Data;
 using Granary.Replication.Engines;
+using Granary.Settings;
 
 namespace Granary.Hosting.Membership;
 

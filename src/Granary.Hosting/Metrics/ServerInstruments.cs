@@ -2,14 +2,13 @@ using System.Diagnostics.Metrics;
 using System.Globalization;
 using Granary.Api;
 using Granary.Api.Routing;
-using Granary.Grains.Hosting;
 using Granary.Grains.KeyRanges;
 using Granary.Grains.Watches;
-using Granary.Hosting.Configuration;
 using Granary.Hosting.Listening;
 using Granary.Protos;
 using Granary.Replication.Commits;
 using Granary.Replication.Roles;
+using Granary.Settings;
 using Granary.Storage.Replicas;
 
 namespace Granary.Hosting.Metrics;

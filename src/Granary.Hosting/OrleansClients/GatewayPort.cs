@@ -1,6 +1,6 @@
 using System.Net;
-using Granary.Hosting.Configuration;
 using Granary.Hosting.Membership;
+using Granary.Settings;
 using Orleans.Configuration;
 
 namespace Granary.Hosting.OrleansClients;
@@ -10,40 +10,7 @@ namespace Granary.Hosting.OrleansClients;
 /// <param name="Advertised">The address that clients connect to. Orleans routes their first calls by it, so its IP address must be the silo's own.</param>
 internal sealed record GatewayPort(IPEndPoint Listen, IPEndPoint Advertised)
 {
-    private const string Flag = "--listen-orleans-url";
-    private const string TlsRemedy = "Listen on https://, and set --peer-cert-file, --peer-key-file and --peer-trusted-ca-file";
-
-    /// <summary>Checks the gateway's settings, and returns warnings about them.</summary>
-    /// <exception cref="SettingsException">The settings cannot be used.</exception>
-    public static string[] Check(ServerOptions options)
-    {
-        if (options.ListenOrleansUrl is not { } url)
-        {
-            return [];
-        }
-
-        if (url.EndPoint is not { Port: > 0 } listen)
-        {
-            throw new SettingsException($"{Flag}: specify an address and a port other than 0, such as http://127.0.0.1:30000");
-        }
-
-        if (options.Raft.IsWitness)
-        {
-            throw new SettingsException($"{Flag}: a witness has no silo, and serves no clients");
-        }
-
-        var tls = options.PeerTls;
-        if (!url.IsSecure)
-        {
-            var reach = IPAddress.IsLoopback(listen.Address) ? "any process on this machine" : "any process that reaches it";
-            return options.ListenPeerUrls.Any(static peer => peer.IsSecure) || tls.HasCertificate || tls.RequiresClientCertificate
-                ? throw new SettingsException($"{Flag}={url} would bypass the peer TLS settings, because an Orleans client has the access of a member: listen on https://")
-                : [$"{Flag}={url} does not use TLS: {reach} has full access, even with authentication enabled. {TlsRemedy}"];
-        }
-
-        return tls is { CertificateFile: not null, KeyFile: not null, TrustedCaFile: not null } && (tls.ClientCertificateFile is null) == (tls.ClientKeyFile is null) ? []
-            : throw new SettingsException($"{Flag}={url} needs --peer-cert-file, --peer-key-file and --peer-trusted-ca-file, to verify the certificates of Orleans clients");
-    }
+    private const string Flag = GatewayChecks.Flag;
 
     /// <summary>Returns the gateway of a starting server, or null if it has none.</summary>
     /// <exception cref="SettingsException">The port is in use, or clients would have no address to connect to.</exception>

@@ -1,6 +1,6 @@
 using Granary.Backup.Uploading;
-using Granary.Hosting.Configuration;
-using Granary.Storage.Snapshots;
+using Granary.Settings;
+using Granary.Snapshots;
 
 namespace Granary.Hosting.Startup;
 

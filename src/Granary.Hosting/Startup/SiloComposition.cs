@@ -1,11 +1,12 @@
 using Granary.Grains.Hosting;
 using Granary.Grains.KeyRanges;
-using Granary.Hosting.Configuration;
+using Granary.Grains.Maintenance;
 using Granary.Hosting.Engines;
 using Granary.Hosting.InCluster;
 using Granary.Hosting.Membership;
 using Granary.Hosting.OrleansClients;
 using Granary.Orleans;
+using Granary.Settings;
 using Granary.WebConsole.GrainDashboard;
 using Orleans.Configuration;
 using Orleans.Runtime;

@@ -1,6 +1,6 @@
 using System.Net.Sockets;
-using Granary.Hosting.Configuration;
 using Granary.Replication.Engines;
+using Granary.Settings;
 using Microsoft.AspNetCore.Connections;
 using Orleans.Runtime.MembershipService;
 
@@ -12,12 +12,14 @@ internal static class StartFailures
     /// <summary>Returns the cause and the remedy; null for any other exception.</summary>
     public static string? Describe(Exception exception, ServerOptions options) => exception switch
     {
-        SocketException or { InnerException: AddressInUseException } =>
-            $"cannot listen on {string.Join(", ", options.AllListenUrls)}: {SystemErrors.OfListener(exception)}",
+        SocketException or { InnerException: AddressInUseException } => OfListener(exception, options),
         OrleansClusterConnectivityCheckFailedException =>
             "cannot join the cluster, because a running member does not respond at its peer URL: " +
             "check the firewall, --initial-advertise-peer-urls and the peer TLS settings of all members",
         EngineFailedException => $"--engine={options.Engine.ToString().ToLowerInvariant()}: {exception.Message}",
         _ => null,
     };
+
+    public static string OfListener(Exception exception, ServerOptions options) =>
+        $"cannot listen on {string.Join(", ", options.AllListenUrls)}: {SystemErrors.OfListener(exception)}";
 }

@@ -1,9 +1,9 @@
 using System.Net;
 using Granary.Api;
-using Granary.Hosting.Configuration;
 using Granary.Hosting.Data;
 using Granary.Hosting.Listening;
 using Granary.Hosting.OrleansClients;
+using Granary.Settings;
 using Orleans.Runtime;
 
 namespace Granary.Hosting.Startup;

@@ -1,30 +1,31 @@
 using System.Diagnostics.Metrics;
-using Granary.Api;
 using Granary.Api.Audit;
 using Granary.Api.Identity;
-using Granary.Api.Services;
+using Granary.Api.Membership;
+using Granary.Api.Registration;
 using Granary.Gateway;
 using Granary.Gateway.PlainKeys;
 using Granary.Grains.Identity;
-using Granary.Hosting.Configuration;
 using Granary.Hosting.Engines;
 using Granary.Hosting.GrpcTransport;
 using Granary.Hosting.Health;
 using Granary.Hosting.Http;
-using Granary.Hosting.Jwt;
 using Granary.Hosting.Lifetime;
 using Granary.Hosting.Listening;
 using Granary.Hosting.Logging;
 using Granary.Hosting.Membership;
 using Granary.Hosting.Metrics;
 using Granary.Hosting.OrleansClients;
-using Granary.Hosting.Tls;
 using Granary.Hosting.Tracing;
+using Granary.Security.Jwt;
+using Granary.Security.Tls;
+using Granary.Settings;
 using Granary.Storage.Replicas;
 using Granary.WebConsole;
 using Microsoft.AspNetCore.Server.Kestrel.Transport.Sockets;
 using Microsoft.Extensions.Diagnostics.HealthChecks;
 using Microsoft.Extensions.Hosting.Systemd;
+using Orleans.Configuration;
 using Orleans.Runtime;
 
 namespace Granary.Hosting.Startup;
@@ -47,7 +48,7 @@ internal static class WebComposition
         builder.WebHost.UseKestrelCore().ConfigureKestrel(kestrel => Listeners.Configure(kestrel, options));
         builder.Services.Configure<SocketTransportOptions>(Listeners.Configure);
         builder.Services.AddRoutingCore();
-        builder.Services.Configure<HostOptions>(host => host.ShutdownTimeout = GranaryServer.ShutdownTimeout);
+        builder.Services.Configure<HostOptions>(host => host.ShutdownTimeout = ServerContext.ShutdownTimeout);
 
         // Before the silo, so that measurements from its grains' activation are recorded.
         builder.Services.AddGranaryMetrics(meters);
@@ -114,7 +115,10 @@ internal static class WebComposition
         ITokens tokens = options.Jwt is { } jwt ? new JwtTokens(jwt, TimeProvider.System, loggers.CreateLogger<JwtTokens>()) : simple;
         services.AddSingleton(tokens).AddSingleton<ISessions>(simple);
         AddTls(services, options, engine.CertificateDirectory, loggers);
-        PeerTls.SecureGateway(services, options, loggers);
+        if (SiloTls.Load(options.ListenOrleansUrl, options, loggers) is { } gateway)
+        {
+            services.Configure<SiloConnectionOptions>(new SiloTls(gateway, peers: null).SecureGateway);
+        }
     }
 
     /// <summary>Builds the application, once the storage is open.</summary>

@@ -1,7 +1,7 @@
 using Granary.Api;
 using Granary.Grains.Tracing;
-using Granary.Hosting.Configuration;
 using Granary.Replication.Commits;
+using Granary.Settings;
 using OpenTelemetry;
 using OpenTelemetry.Exporter;
 using OpenTelemetry.Resources;

@@ -1,12 +1,14 @@
 using Granary.Api;
-using Granary.Hosting.Configuration;
 using Granary.Hosting.Data;
+using Granary.Hosting.Engines;
+using Granary.Hosting.Lifetime;
 using Granary.Hosting.Logging;
 using Granary.Hosting.Membership;
 using Granary.Hosting.Startup;
 using Granary.Log.Segments;
 using Granary.Replication.Engines;
 using Granary.Replication.Raft;
+using Granary.Settings;
 using Microsoft.Extensions.Hosting.Systemd;
 
 namespace Granary.Hosting.Witnesses;
@@ -42,11 +44,11 @@ internal static partial class Witness
         ServerOptions options, DataDirectory directory, Diagnostics diagnostics, CancellationToken cancellationToken)
     {
         var loggers = diagnostics.Loggers;
-        var settings = RaftSettings.ForEngine(options, directory.Raft, PeerTls.Of(options, loggers));
+        var settings = RaftEngineSettings.Of(options, directory.Raft, SiloTls.Load(options.ListenPeerUrls[0], options, loggers));
         using var engine = await RaftEngine.Start(settings, store: null, loggers, cancellationToken);
         await using var monitoring = await WitnessMonitoring.Start(options, engine, diagnostics.Meters, loggers, cancellationToken);
         engine.WaitUntilJoined(cancellationToken);
-        LogReady(diagnostics.Logger, ProductVersion.Granary, engine.MemberId, engine.Place);
+        LogReady(diagnostics.Logger, ProductVersion.Granary, engine.MemberId, engine.Location);
         new SystemdNotifier().Notify(ServiceState.Ready);
         await ((Task)engine.Failed).WaitAsync(cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         if (engine.Failed.IsCompleted)

@@ -2,13 +2,13 @@ using System.Diagnostics.Metrics;
 using System.Net.Sockets;
 using Granary.Api.Calls;
 using Granary.Gateway;
-using Granary.Hosting.Configuration;
 using Granary.Hosting.Data;
 using Granary.Hosting.Health;
 using Granary.Hosting.Http;
 using Granary.Hosting.Metrics;
 using Granary.Hosting.Startup;
 using Granary.Replication.Raft;
+using Granary.Settings;
 
 namespace Granary.Hosting.Witnesses;
 
@@ -48,8 +48,7 @@ internal static class WitnessMonitoring
         catch (Exception exception) when (exception is SocketException or IOException)
         {
             await app.DisposeAsync();
-            throw new SettingsException(
-                $"cannot listen on {string.Join(", ", options.ListenMetricsUrls)}: {SystemErrors.OfListener(exception)}");
+            throw new SettingsException(StartFailures.OfListener(exception, options));
         }
     }
 }

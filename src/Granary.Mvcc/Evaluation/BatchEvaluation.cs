@@ -1,7 +1,6 @@
 using Google.Protobuf;
 using Granary.Mvcc.Auth;
 using Granary.Mvcc.Errors;
-using Granary.Mvcc.Limits;
 using Granary.Protos;
 
 namespace Granary.Mvcc.Evaluation;
@@ -21,7 +20,9 @@ public sealed class BatchEvaluation
     private readonly List<IMessage> _responses = [];
 
     /// <param name="committed">The state before the batch.</param>
-    /// <param name="evaluatesLarge">If false, a large deletion or revocation outside a txn throws <see cref="LargeDeletionException"/>.</param>
+    /// <param name="evaluatesLarge">
+    /// If false, a large deletion or revocation outside a txn throws <see cref="BulkDeletionException"/>.
+    /// </param>
     /// <param name="listedDeletions">A deletion of more keys than this is large, and is recorded as one bulk deletion.</param>
     /// <param name="listedBytes">A deletion whose key-values exceed this many bytes is also large.</param>
     public BatchEvaluation(IKeyspaceView committed, bool evaluatesLarge = true, int listedDeletions = 2048, long listedBytes = 4 << 20)
@@ -73,7 +74,7 @@ public sealed class BatchEvaluation
     /// <exception cref="EtcdException">The request is rejected.</exception>
     public IMessage Write(IMessage request, Caller caller, CancellationToken cancellationToken)
     {
-        if ((AlarmRules.Check(request, _batch.View) ?? AccessRules.Check(_batch.View, caller, request, Leases.NoteRead)) is { } error)
+        if ((AlarmRules.Check(request, _batch.View) ?? RequestAccess.Check(_batch.View, caller, request, Leases.NoteRead)) is { } error)
         {
             throw new EtcdException(error);
         }

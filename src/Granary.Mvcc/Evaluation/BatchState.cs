@@ -1,5 +1,4 @@
 using Granary.Mvcc.Errors;
-using Granary.Mvcc.Limits;
 using Granary.Protos;
 
 namespace Granary.Mvcc.Evaluation;

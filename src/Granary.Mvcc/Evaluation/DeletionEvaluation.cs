@@ -5,7 +5,7 @@ namespace Granary.Mvcc.Evaluation;
 
 /// <summary>Evaluates which keys a deletion or a lease revocation deletes. A large deletion is recorded as one bulk deletion.</summary>
 /// <param name="batch">The state of the batch.</param>
-/// <param name="evaluatesLarge">If false, a large deletion outside a txn throws <see cref="LargeDeletionException"/>.</param>
+/// <param name="evaluatesLarge">If false, a large deletion outside a txn throws <see cref="BulkDeletionException"/>.</param>
 /// <param name="listedDeletions">A deletion of more keys is large.</param>
 /// <param name="listedBytes">A deletion whose key-values exceed this many bytes is also large.</param>
 internal sealed class DeletionEvaluation(BatchState batch, bool evaluatesLarge, int listedDeletions, long listedBytes)
@@ -156,7 +156,7 @@ internal sealed class DeletionEvaluation(BatchState batch, bool evaluatesLarge, 
     {
         if (!evaluatesLarge)
         {
-            throw new LargeDeletionException();
+            throw new BulkDeletionException();
         }
     }
 }

@@ -25,7 +25,7 @@ public sealed class RaftNode : IAsyncDisposable
         RaftLog log, RaftOptions options, IRaftTransport transport, ISnapshotFetcher snapshots, ILogger logger, CancellationToken cancellationToken)
     {
         ArgumentOutOfRangeException.ThrowIfZero(options.MemberId);
-        var promise = new VotePromise(options.Times.LeaseTime, options.Clock);
+        var promise = new VotePromise(options.Times.ElectionTimeout, options.Clock);
 
         // A member stores a leader's term before it responds, so one that is still in the founding term has promised nothing.
         var isNew = log.LastIndex == 1 && log.Term == log.Base.Term;

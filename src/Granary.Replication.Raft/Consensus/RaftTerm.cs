@@ -18,7 +18,7 @@ public sealed class RaftTerm
     internal RaftTerm(LibraryCluster cluster, RaftLog log, RaftOptions options, long number, CancellationToken lost)
     {
         (_cluster, _log, _options, Number, Lost) = (cluster, log, options, number, lost);
-        _lease = new LeaderLease(options.Times.LeaseTime, options.Times.RequestTimeout, options.Clock, lost);
+        _lease = new LeaderLease(options.Times.ElectionTimeout, options.Times.RequestTimeout, options.Clock, lost);
         Ended = Task.Run(RenewLease, CancellationToken.None);
     }
 
@@ -57,7 +57,7 @@ public sealed class RaftTerm
     public long MatchOf(ulong member) => _cluster.Progress.MatchOf(member, Number);
 
     /// <summary>Whether another member has responded within the election timeout.</summary>
-    public bool IsActive(ulong member) => _cluster.Progress.HasResponded(member, _options.Times.LeaseTime);
+    public bool IsActive(ulong member) => _cluster.Progress.HasResponded(member, _options.Times.ElectionTimeout);
 
     /// <summary>Returns a sender of the committed entries for a member that is not a voter.</summary>
     public LearnerFeed FeedOf(ulong member) => new(_cluster.NewLink(member), _log, _options, Number);
@@ -89,7 +89,7 @@ public sealed class RaftTerm
     private async Task UpdateSuccessor(ulong successor)
     {
         using var deadline = CancellationTokenSource.CreateLinkedTokenSource(Lost);
-        deadline.CancelAfter(_options.Times.LeaseTime);
+        deadline.CancelAfter(_options.Times.ElectionTimeout);
         try
         {
             while (MatchOf(successor) < _log.LastIndex)
@@ -129,7 +129,8 @@ public sealed class RaftTerm
                 var (sentAt, voters) = (_options.Clock.GetTimestamp(), _log.Voters);
                 await _cluster.ForceReplicationAsync(Lost);
                 Lost.ThrowIfCancellationRequested();
-                _lease.Extend(sentAt, voters.Ids.Union(_log.Voters.Ids).Select(_options.ElectionTimeoutOf).Append(_options.Times.LeaseTime).Min());
+                _lease.Extend(sentAt,
+                    voters.Ids.Union(_log.Voters.Ids).Select(_options.ElectionTimeoutOf).Append(_options.Times.ElectionTimeout).Min());
                 await Task.Delay(_options.Times.HeartbeatInterval, Lost);
             }
         }

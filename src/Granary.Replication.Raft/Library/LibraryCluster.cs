@@ -247,7 +247,7 @@ internal sealed class LibraryCluster : RaftCluster<Peer>
     {
         try
         {
-            for (var pause = _options.Times.HeartbeatInterval; pause < _options.Times.LeaseTime / 2; pause *= 1.25)
+            for (var pause = _options.Times.HeartbeatInterval; pause < _options.Times.ElectionTimeout / 2; pause *= 1.25)
             {
                 var term = _log.Term;
                 await Task.Delay(pause * (1 + (2 * Random.Shared.NextDouble())), LifecycleToken);
@@ -302,11 +302,16 @@ internal sealed class LibraryCluster : RaftCluster<Peer>
         private const double EarliestCampaign = 1.05;
         private const double CampaignSpread = 0.5;
 
-        private double Earliest => options.Times.LeaseTime.TotalMilliseconds * (EarliestCampaign + (options.IsReluctant ? CampaignSpread : 0));
+        private double Earliest =>
+            options.Times.ElectionTimeout.TotalMilliseconds * (EarliestCampaign + (options.IsReluctant ? CampaignSpread : 0));
 
         public double HeartbeatThreshold => options.Times.HeartbeatInterval.TotalMilliseconds / Earliest;
 
-        public ElectionTimeout ElectionTimeout => new() { LowerValue = (int)Earliest, UpperValue = (int)(Earliest + (CampaignSpread * options.Times.LeaseTime.TotalMilliseconds)) };
+        public ElectionTimeout ElectionTimeout => new()
+        {
+            LowerValue = (int)Earliest,
+            UpperValue = (int)(Earliest + (CampaignSpread * options.Times.ElectionTimeout.TotalMilliseconds)),
+        };
 
         // The rounds that may wait for one member. The library counts a member with more as unavailable.
         public int MaxReplicationLag => 256;

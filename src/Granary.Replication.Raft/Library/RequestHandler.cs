@@ -25,7 +25,7 @@ internal sealed class RequestHandler(LibraryCluster cluster, RaftLog log, VotePr
         }
 
         // By then the sender has stopped waiting. Without the limit, its retries would pile up while this member's disk is stalled.
-        if (!await _turn.WaitAsync(options.Times.LeaseTime))
+        if (!await _turn.WaitAsync(options.Times.ElectionTimeout))
         {
             throw new TimeoutException("An earlier request is still waiting for the disk.");
         }

@@ -93,7 +93,7 @@ internal sealed class ClusterStateClient(
     // A member to which no leader sends heartbeats, such as one that has just been added, has to ask all.
     private IEnumerable<ulong> Candidates() =>
         leadership.Seat is not null ? [options.MemberId]
-        : news.LastRequest.IsWithin(Times.LeaseTime / 2) && news.Leader is { HasResigned: false } leader ? [leader.MemberId]
+        : news.LastRequest.IsWithin(Times.ElectionTimeout / 2) && news.Leader is { HasResigned: false } leader ? [leader.MemberId]
         : view.Latest.Members.Where(other => other.Id != options.MemberId && !other.IsLearner).Select(static other => other.Id);
 
     private async Task<StateResult?> Ask(ulong leader, PeerRequest request)
@@ -101,7 +101,7 @@ internal sealed class ClusterStateClient(
         var result = leader == options.MemberId
             ? await leadership.Handle(request).WaitAsync(Times.RequestTimeout, options.Clock)
                 .ContinueWith(static task => task.IsCompletedSuccessfully ? task.Result : null, TaskScheduler.Default)
-            : (await client.TryCall(leader, request, Times.LeaseTime, CancellationToken.None))?.State;
+            : (await client.TryCall(leader, request, Times.ElectionTimeout, CancellationToken.None))?.State;
         view.Learn(result?.Cluster);
         return result;
     }

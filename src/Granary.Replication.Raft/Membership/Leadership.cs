@@ -42,10 +42,10 @@ internal sealed partial class Leadership(
     /// <summary>When another member last reached this one. Each does so about once a second.</summary>
     public LastTime LastReached { get; } = new();
 
-    public bool IsReady => !_hasStopped && LastReady.IsWithin(options.Times.LeaseTime);
+    public bool IsReady => !_hasStopped && LastReady.IsWithin(options.Times.ElectionTimeout);
 
     /// <summary>Whether an election that this member has caused may still be in progress.</summary>
-    public bool HasJustResigned => _resigned.IsWithin(options.Times.LeaseTime);
+    public bool HasJustResigned => _resigned.IsWithin(options.Times.ElectionTimeout);
 
     /// <summary>Records that the role loop will claim no further term.</summary>
     public void StopServing() => _hasStopped = true;
@@ -222,7 +222,7 @@ internal sealed partial class Leadership(
     private async Task Resign(RaftTerm term, ulong successor)
     {
         // A state that is waiting for a lost quorum must not delay a stop.
-        var isHeld = await _proposing.WaitAsync(options.Times.LeaseTime);
+        var isHeld = await _proposing.WaitAsync(options.Times.ElectionTimeout);
         try
         {
             if (!term.Lost.IsCancellationRequested)

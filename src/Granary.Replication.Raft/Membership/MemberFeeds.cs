@@ -61,7 +61,7 @@ internal sealed class MemberFeeds(
             {
                 if (log.Voters.Ids.Contains(id))
                 {
-                    await (term.IsActive(id) ? transport.Announce(id, times.LeaseTime, over) : Task.CompletedTask);
+                    await (term.IsActive(id) ? transport.Announce(id, times.ElectionTimeout, over) : Task.CompletedTask);
                 }
                 else if (await learner.Send(over))
                 {

@@ -188,7 +188,7 @@ internal sealed partial class RaftMembershipTable : IMembershipTable
             var dead = silos.Where(silo => silo.Running is null ? !current.Active.Contains(silo.MemberId) : silo.Running != silo.Address).Select(static silo => silo.Address).ToHashSet();
             await _state.Change((next, _) => next.RetireSilos(row => dead.Contains(row.Address)));
             if (silos.All(silo => silo.Running is not null || dead.Contains(silo.Address))
-                || clock.GetElapsedTime(start) > 2 * times.LeaseTime)
+                || clock.GetElapsedTime(start) > 2 * times.ElectionTimeout)
             {
                 return;
             }

@@ -70,7 +70,7 @@ internal sealed partial class PeerClient(PeerGate gate, RaftEngineOptions option
 
     /// <summary>Returns a member's status, or null if it does not respond within the election timeout.</summary>
     public async Task<MemberStatus?> StatusOf(ulong member, CancellationToken cancellationToken) =>
-        (await TryCall(member, new PeerRequest { Status = new Empty() }, options.Times.LeaseTime, cancellationToken))?.Status;
+        (await TryCall(member, new PeerRequest { Status = new Empty() }, options.Times.ElectionTimeout, cancellationToken))?.Status;
 
     public void Dispose()
     {

@@ -16,11 +16,12 @@ internal sealed class PeerGate(RaftEngineOptions options, Identity identity, Clu
         MemberId = identity.MemberId,
         DirectoryId = identity.DirectoryId,
         PeerUrls = { options.PeerUrls },
-        ElectionTimeoutMilliseconds = (long)options.Times.LeaseTime.TotalMilliseconds,
+        ElectionTimeoutMilliseconds = (long)options.Times.ElectionTimeout.TotalMilliseconds,
         Refusal = refusal,
     };
 
-    public TimeSpan ElectionTimeoutOf(ulong member) => _hellos.TryGetValue(member, out var hello) ? TimeSpan.FromMilliseconds(hello.ElectionTimeoutMilliseconds) : options.Times.LeaseTime;
+    public TimeSpan ElectionTimeoutOf(ulong member) => _hellos.TryGetValue(member, out var hello)
+        ? TimeSpan.FromMilliseconds(hello.ElectionTimeoutMilliseconds) : options.Times.ElectionTimeout;
 
     /// <summary>The URLs to try for a member. Those that it has stated itself cover a member that this one's log does not have yet.</summary>
     public IReadOnlyList<string> UrlsOf(ulong member) => [.. (view.Latest.Find(member)?.PeerUrls ?? []).Union(_hellos.GetValueOrDefault(member)?.PeerUrls ?? [])];

@@ -4,7 +4,7 @@ using Granary.Mvcc.Errors;
 using Granary.Replication.Raft.Consensus;
 using Granary.Replication.Raft.State;
 using Granary.Replication.Raft.Storage;
-using Granary.Storage.Replicas;
+using Granary.Storage.Binary;
 
 namespace Granary.Replication.Raft.Records;
 

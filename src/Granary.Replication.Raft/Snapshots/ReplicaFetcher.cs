@@ -8,7 +8,7 @@ using Granary.Replication.Raft.Storage;
 using Granary.Replication.Raft.Transport;
 using Granary.Replication.Raft.Wire;
 using Granary.Replication.Roles;
-using Granary.Storage.Snapshots;
+using Granary.Storage.Copies;
 using Granary.Storage.Stores;
 using Microsoft.Extensions.Logging;
 

@@ -2,8 +2,8 @@ using Google.Protobuf;
 using Granary.Files;
 using Granary.Replication.Raft.Wire;
 using Granary.Replication.Roles;
+using Granary.Storage.Copies;
 using Granary.Storage.Replicas;
-using Granary.Storage.Snapshots;
 
 namespace Granary.Replication.Raft.Snapshots;
 

@@ -15,7 +15,7 @@ public sealed record RaftOptions(ulong MemberId, ClusterTimes Times)
     public bool IsReluctant { get; init; }
 
     /// <summary>Returns the election timeout of a member that has responded. Its promise lasts only that long, which limits the leader lease.</summary>
-    public Func<ulong, TimeSpan> ElectionTimeoutOf { get; init; } = _ => Times.LeaseTime;
+    public Func<ulong, TimeSpan> ElectionTimeoutOf { get; init; } = _ => Times.ElectionTimeout;
 
     /// <summary>The election timeout of this member's previous process, whose promise may still be in force.</summary>
     public TimeSpan PreviousElectionTimeout { get; init; }

@@ -1,7 +1,7 @@
 using System.Buffers.Binary;
 using Google.Protobuf;
 using Granary.Replication.Raft.Wire;
-using Granary.Storage.Replicas;
+using Granary.Storage.Binary;
 
 namespace Granary.Replication.Raft.Storage;
 

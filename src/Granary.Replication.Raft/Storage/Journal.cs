@@ -1,6 +1,6 @@
 using System.Buffers;
 using Granary.Log;
-using Granary.Storage.Replicas;
+using Granary.Storage.Binary;
 
 namespace Granary.Replication.Raft.Storage;
 

@@ -1,4 +1,4 @@
-using Granary.Storage.Replicas;
+using Granary.Storage.Binary;
 
 namespace Granary.Replication.Raft.Storage;
 

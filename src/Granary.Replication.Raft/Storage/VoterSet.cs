@@ -1,5 +1,5 @@
 using System.Collections.Immutable;
-using Granary.Storage.Replicas;
+using Granary.Storage.Binary;
 
 namespace Granary.Replication.Raft.Storage;
 

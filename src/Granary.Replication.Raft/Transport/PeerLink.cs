@@ -28,7 +28,7 @@ internal sealed class PeerLink(IRaftTransport transport, ulong self, ulong membe
     public async Task<RaftResponse> Send(RaftRequest request, CancellationToken cancellationToken)
     {
         // An old failure says nothing about a member that has not been needed since.
-        if (_isSilent && (Volatile.Read(ref _isPinging) || _failed.IsWithin(times.LeaseTime / 2)))
+        if (_isSilent && (Volatile.Read(ref _isPinging) || _failed.IsWithin(times.ElectionTimeout / 2)))
         {
             StartPing();
             throw new TimeoutException("The member has not responded since an earlier request failed.");
@@ -36,7 +36,8 @@ internal sealed class PeerLink(IRaftTransport transport, ulong self, ulong membe
 
         var isVote = request is RaftRequest.Vote or RaftRequest.PreVote;
         var bytes = (request as RaftRequest.Append)?.Entries.Sum(static entry => (long)entry.Payload.Length) ?? 0;
-        var timeout = (times.LeaseTime * (isVote ? _voteTimeout : request is RaftRequest.Resigned ? MinVoteTimeout : 1)) + TimeSpan.FromSeconds(bytes / _bytesPerSecond);
+        var timeout = (times.ElectionTimeout * (isVote ? _voteTimeout : request is RaftRequest.Resigned ? MinVoteTimeout : 1)) +
+            TimeSpan.FromSeconds(bytes / _bytesPerSecond);
         try
         {
             var response = await Send(request, timeout, cancellationToken);
@@ -83,7 +84,7 @@ internal sealed class PeerLink(IRaftTransport transport, ulong self, ulong membe
 
     private async Task Ping()
     {
-        var ping = Send(new RaftRequest.Ping(self), times.LeaseTime, CancellationToken.None);
+        var ping = Send(new RaftRequest.Ping(self), times.ElectionTimeout, CancellationToken.None);
         await ((Task)ping).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         if (ping.IsCompletedSuccessfully)
         {

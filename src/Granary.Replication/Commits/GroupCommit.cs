@@ -3,6 +3,7 @@ using System.Diagnostics;
 using Granary.Log;
 using Granary.Mvcc;
 using Granary.Mvcc.Errors;
+using Granary.Storage.Binary;
 using Granary.Storage.Replicas;
 using Microsoft.Extensions.Logging;
 
@@ -125,7 +126,7 @@ internal sealed partial class GroupCommit
         _sequencer.BeginGroup();
         foreach (var pending in group)
         {
-            if (_sequencer.Place(pending, _replica.State.Term, _space.Disk) is { } record)
+            if (_sequencer.Sequence(pending, _replica.State.Term, _space.Disk) is { } record)
             {
                 Encode(record);
                 if (_encoded.Written.Length > _records.MaxRecordBytes || record.MinClusterVersion > version)

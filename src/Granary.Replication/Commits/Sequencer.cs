@@ -6,7 +6,6 @@ using Granary.Mvcc.Keys;
 using Granary.Mvcc.Limits;
 using Granary.Protos.Admin;
 using Granary.Storage.Replicas;
-using Granary.Storage.Usage;
 
 namespace Granary.Replication.Commits;
 
@@ -68,7 +67,7 @@ internal sealed class Sequencer(ReplicaState state, QuotaCounters quotas)
     /// <summary>
     /// Validates a pending record and returns the log record to append. Returns null if it is rejected, conflicts or changes nothing.
     /// </summary>
-    public LogRecord? Place(PendingRecord pending, long term, DiskCapacity space)
+    public LogRecord? Sequence(PendingRecord pending, long term, DiskCapacity space)
     {
         switch (pending)
         {

@@ -3,12 +3,12 @@ namespace Granary.Replication.Engines;
 /// <summary>The timing of leader election, for every engine.</summary>
 public sealed record ClusterTimes
 {
-    /// <summary>How long a leader may go without a heartbeat before a follower takes over. It is etcd's election timeout.</summary>
-    public TimeSpan LeaseTime { get; init; } = TimeSpan.FromSeconds(1);
+    /// <summary>How long a leader may go without a heartbeat before a follower takes over.</summary>
+    public TimeSpan ElectionTimeout { get; init; } = TimeSpan.FromSeconds(1);
 
     /// <summary>How often the leader sends a heartbeat.</summary>
     public TimeSpan HeartbeatInterval { get; init; } = TimeSpan.FromMilliseconds(100);
 
     /// <summary>How long a request waits for a leader: five seconds plus two election timeouts, as in etcd.</summary>
-    public TimeSpan RequestTimeout => TimeSpan.FromSeconds(5) + (2 * LeaseTime);
+    public TimeSpan RequestTimeout => TimeSpan.FromSeconds(5) + (2 * ElectionTimeout);
 }

@@ -12,7 +12,7 @@ public static class EngineRetries
     /// <exception cref="OperationCanceledException">The token was canceled.</exception>
     public static async Task<T> WhenAvailable<T>(this IClusterEngine engine, Func<Task<T>> work, ILogger logger, CancellationToken cancellationToken)
     {
-        var retries = new RetryLog(engine.Place, logger);
+        var retries = new RetryLog(engine.Location, logger);
         while (true)
         {
             cancellationToken.ThrowIfCancellationRequested();

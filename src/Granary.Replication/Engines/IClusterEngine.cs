@@ -1,4 +1,5 @@
 using Granary.Replication.Roles;
+using Granary.Replication.Transitions;
 using Granary.Storage.Replicas;
 using Microsoft.Extensions.DependencyInjection;
 
@@ -11,7 +12,7 @@ namespace Granary.Replication.Engines;
 public interface IClusterEngine : IDisposable
 {
     /// <summary>Where the log is, for messages.</summary>
-    string Place { get; }
+    string Location { get; }
 
     IMemberRegistry Members { get; }
 

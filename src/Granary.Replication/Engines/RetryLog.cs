@@ -4,7 +4,7 @@ using Microsoft.Extensions.Logging;
 namespace Granary.Replication.Engines;
 
 /// <summary>Logs the failures of one retry loop: the first immediately, then one every five seconds. It is not thread-safe.</summary>
-/// <param name="place">The engine's <see cref="IClusterEngine.Place"/>.</param>
+/// <param name="place">The engine's <see cref="IClusterEngine.Location"/>.</param>
 /// <param name="logger">The logger.</param>
 public sealed partial class RetryLog(string place, ILogger logger)
 {

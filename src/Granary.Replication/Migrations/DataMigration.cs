@@ -54,7 +54,8 @@ public sealed partial class DataMigration
         ClosedLog.RejectNewerFormat(options.Log);
 
         // A swap that a newer release began is not completed: that would delete the only store that this build can read.
-        return StoreFormat.RequiredStep(new StoreSwap(options.Store, options.Work, options.Files).StoreAfterRecovery()) is not null || Directory.Exists(options.Work);
+        return MigrationSteps.RequiredStep(new StoreSwap(options.Store, options.Work, options.Files).StoreAfterRecovery()) is not null
+            || Directory.Exists(options.Work);
     }
 
     /// <summary>Recovers from an interrupted migration, then migrates the store if it has an earlier format.</summary>
@@ -65,7 +66,7 @@ public sealed partial class DataMigration
     {
         var swap = new StoreSwap(options.Store, options.Work, options.Files);
         swap.Recover();
-        if (StoreFormat.RequiredStep(options.Store) is { } step)
+        if (MigrationSteps.RequiredStep(options.Store) is { } step)
         {
             new DataMigration(options, step, swap, logger, cancellationToken).Run();
         }

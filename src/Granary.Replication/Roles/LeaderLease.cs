@@ -3,17 +3,17 @@ using Granary.Mvcc.Errors;
 namespace Granary.Replication.Roles;
 
 /// <summary>The leader lease: the time, by this process's clock, until which no other member can become the leader.</summary>
-/// <param name="leaseTime">How long followers wait without seeing a heartbeat before one of them takes over.</param>
+/// <param name="electionTimeout">How long followers wait without seeing a heartbeat before one of them takes over.</param>
 /// <param name="timeout">How long a caller waits for leadership to be confirmed before it times out.</param>
 /// <param name="clock">A clock that keeps running while the machine is suspended.</param>
 /// <param name="lost">Canceled when this process learns that it is no longer the leader.</param>
 /// <remarks>
 /// <para>
 /// The lease lets the leader serve linearizable reads without a round trip to the database. The invariant is that the lease ends before any
-/// follower may take over. A follower takes over only after it has seen the heartbeat counter unchanged for the full lease time on its own
-/// clock. The leader counts from when it sent the last acknowledged heartbeat, which is earlier than any follower can have seen it, and
-/// uses only 90% of the lease time. So clocks need not agree on the time, only approximately on its rate. A leader that resigns ends its
-/// lease before it releases the leadership row.
+/// follower may take over. A follower takes over only after it has seen the heartbeat counter unchanged for the full election timeout on
+/// its own clock. The leader counts from when it sent the last acknowledged heartbeat, which is earlier than any follower can have seen it,
+/// and uses only 90% of the election timeout. So clocks need not agree on the time, only approximately on its rate. A leader that resigns
+/// ends its lease before it releases the leadership row.
 /// </para>
 /// <para>
 /// A read checks the lease after the request arrives and before it reads. If the lease is valid at that moment, no later leader can have
@@ -26,7 +26,7 @@ namespace Granary.Replication.Roles;
 /// reads for the rest of its lease.
 /// </para>
 /// </remarks>
-public sealed class LeaderLease(TimeSpan leaseTime, TimeSpan timeout, TimeProvider clock, CancellationToken lost)
+public sealed class LeaderLease(TimeSpan electionTimeout, TimeSpan timeout, TimeProvider clock, CancellationToken lost)
 {
     // The remaining 10% allows for clocks that run at different rates.
     private const double Margin = 0.9;
@@ -40,13 +40,13 @@ public sealed class LeaderLease(TimeSpan leaseTime, TimeSpan timeout, TimeProvid
 
     /// <summary>Extends the lease after a heartbeat has been acknowledged.</summary>
     /// <param name="sentAt">The timestamp at which it was sent.</param>
-    /// <param name="shorterLeaseTime">The lease time of the followers, if it may be shorter than this member's.</param>
-    public void Extend(long sentAt, TimeSpan? shorterLeaseTime = null)
+    /// <param name="shorterTimeout">The election timeout of the followers, if it may be shorter than this member's.</param>
+    public void Extend(long sentAt, TimeSpan? shorterTimeout = null)
     {
         TaskCompletionSource waiting;
         lock (_lock)
         {
-            var until = sentAt + (long)((shorterLeaseTime ?? leaseTime).TotalSeconds * Margin * clock.TimestampFrequency);
+            var until = sentAt + (long)((shorterTimeout ?? electionTimeout).TotalSeconds * Margin * clock.TimestampFrequency);
             if (until <= _until)
             {
                 return;

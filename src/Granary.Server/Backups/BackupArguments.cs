@@ -3,8 +3,8 @@ using Granary.Backup;
 using Granary.Backup.Histories;
 using Granary.Backup.Restoring;
 using Granary.Backup.Targets;
-using Granary.Hosting.Configuration;
 using Granary.Server.Commands;
+using Granary.Settings;
 
 namespace Granary.Server.Backups;
 

@@ -1,9 +1,10 @@
 using System.CommandLine;
 using Granary.Backup.Restoring;
 using Granary.Files;
-using Granary.Hosting.Configuration;
 using Granary.Server.Commands;
-using Granary.Storage.Snapshots;
+using Granary.Settings;
+using Granary.Snapshots;
+using Granary.Snapshots.Ordering;
 using Granary.Storage.Stores.Rocks;
 
 namespace Granary.Server.Backups;

@@ -1,8 +1,8 @@
 using System.CommandLine;
 using Granary.Backup.Histories;
 using Granary.Backup.Restoring;
-using Granary.Hosting.Configuration;
 using Granary.Server.Commands;
+using Granary.Settings;
 
 namespace Granary.Server.Backups;
 

@@ -1,8 +1,8 @@
 using System.CommandLine;
-using Granary.Hosting.Configuration;
 using Granary.Hosting.Data;
 using Granary.Log.Segments;
 using Granary.Replication.Migrations;
+using Granary.Settings;
 using Granary.Storage.Replicas;
 using Granary.Storage.Stores.Rocks;
 

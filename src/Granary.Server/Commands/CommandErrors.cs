@@ -1,11 +1,11 @@
 using Granary.Backup;
 using Granary.Client;
 using Granary.Files;
-using Granary.Hosting.Configuration;
 using Granary.Log.Segments;
 using Granary.Replication.Migrations;
-using Granary.Storage.Bolt;
-using Granary.Storage.Snapshots;
+using Granary.Settings;
+using Granary.Snapshots.Bolt;
+using Granary.Storage.Copies;
 using Granary.Storage.Stores.Rocks;
 
 namespace Granary.Server.Commands;

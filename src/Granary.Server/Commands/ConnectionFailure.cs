@@ -2,8 +2,8 @@ using System.Net.Sockets;
 using System.Security.Authentication;
 using Granary.Client;
 using Granary.Client.Connections;
-using Granary.Hosting.Configuration;
 using Granary.Mvcc.Errors;
+using Granary.Settings;
 using Grpc.Core;
 
 namespace Granary.Server.Commands;

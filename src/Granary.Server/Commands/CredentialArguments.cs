@@ -37,7 +37,7 @@ internal sealed class CredentialArguments(string server, string prefix = "")
     }
 
     /// <summary>Reads the options, and prompts for a missing password.</summary>
-    /// <exception cref="Hosting.Configuration.SettingsException">There is only a user, or only a password.</exception>
+    /// <exception cref="Settings.SettingsException">There is only a user, or only a password.</exception>
     public EndpointOptions Read(ParseResult parsed, string endpoint, string? defaultUser = null, string? defaultPassword = null)
     {
         var (user, password) = Login(parsed.GetValue(_user), parsed.GetValue(_password), defaultUser, defaultPassword);

@@ -1,7 +1,7 @@
 using System.CommandLine;
 using System.CommandLine.Help;
 using System.CommandLine.Invocation;
-using Granary.Hosting.Configuration;
+using Granary.Settings;
 
 namespace Granary.Server.Commands;
 

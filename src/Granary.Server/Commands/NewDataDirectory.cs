@@ -1,7 +1,7 @@
 using Granary.Files;
-using Granary.Hosting.Configuration;
 using Granary.Hosting.Data;
 using Granary.Log.Segments;
+using Granary.Settings;
 
 namespace Granary.Server.Commands;
 

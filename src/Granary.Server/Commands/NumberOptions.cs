@@ -1,5 +1,5 @@
 using System.CommandLine;
-using Granary.Hosting.Configuration;
+using Granary.Settings;
 
 namespace Granary.Server.Commands;
 

@@ -2,8 +2,8 @@ using System.Net.Security;
 using System.Security.Cryptography.X509Certificates;
 using Granary.Client;
 using Granary.Client.Connections;
-using Granary.Hosting.Configuration;
-using Granary.Hosting.Tls;
+using Granary.Security.Tls;
+using Granary.Settings;
 
 namespace Granary.Server.Commands;
 

@@ -1,7 +1,9 @@
-using Granary.Hosting.Configuration;
 using Granary.Hosting.Data;
+using Granary.Hosting.Engines;
 using Granary.Replication.Raft;
-using Granary.Storage.Snapshots;
+using Granary.Settings;
+using Granary.Snapshots;
+using Granary.Storage.Copies;
 using Granary.Storage.Stores.Rocks;
 
 namespace Granary.Server.Commands;
@@ -39,7 +41,7 @@ internal sealed record Restore(string File, bool SkipHashCheck, bool AuthDisable
     {
         if (founder is not null)
         {
-            Founding.Found(RaftSettings.ForEngine(founder, directory.Raft, tls: null), store).GetAwaiter().GetResult();
+            Founding.Found(RaftEngineSettings.Of(founder, directory.Raft, tls: null), store).GetAwaiter().GetResult();
         }
     }
 

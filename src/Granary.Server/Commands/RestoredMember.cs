@@ -1,6 +1,6 @@
 using System.CommandLine;
-using Granary.Hosting.Configuration;
 using Granary.Replication.Raft.Startup;
+using Granary.Settings;
 
 namespace Granary.Server.Commands;
 

@@ -1,8 +1,9 @@
 using System.CommandLine;
 using System.CommandLine.Parsing;
 using Granary.Hosting;
-using Granary.Hosting.Configuration;
+using Granary.Hosting.Lifetime;
 using Granary.Hosting.Logging;
+using Granary.Settings;
 
 namespace Granary.Server.Commands;
 
@@ -32,7 +33,8 @@ internal static class ServeCommand
     /// <summary>Returns standard error in the requested log format, even if the rest of the command line is invalid.</summary>
     public static StandardError StandardErrorOf(ParseResult parsed)
     {
-        return new StandardError(Settings.LogFormatOf(Given("--log-format"), Given("--config-file"), Environment.GetEnvironmentVariables()));
+        return new StandardError(
+            SettingsReader.LogFormatOf(Given("--log-format"), Given("--config-file"), Environment.GetEnvironmentVariables()));
 
         string? Given(string option) => parsed.Tokens.Zip(parsed.Tokens.Skip(1))
             .LastOrDefault(keyValue => keyValue.First.Type == TokenType.Option && keyValue.First.Value == option && keyValue.Second.Type == TokenType.Argument).Second?.Value;
@@ -78,7 +80,7 @@ internal static class ServeCommand
         standardError.ReportCrashes();
         try
         {
-            var options = Settings.Read(flags, configFile, Environment.GetEnvironmentVariables(), standardError.Warn);
+            var options = SettingsReader.Read(flags, configFile, Environment.GetEnvironmentVariables(), standardError.Warn);
             await ServerProcess.Run(options, cancellationToken, configureSilo);
             return 0;
         }

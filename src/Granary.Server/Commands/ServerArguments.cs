@@ -1,6 +1,6 @@
 using System.CommandLine;
 using Granary.Client;
-using Granary.Hosting.Configuration;
+using Granary.Settings;
 using Grpc.Core;
 
 namespace Granary.Server.Commands;

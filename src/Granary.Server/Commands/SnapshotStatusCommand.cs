@@ -1,7 +1,7 @@
 using System.CommandLine;
 using System.Globalization;
 using System.Text.Json.Nodes;
-using Granary.Storage.Snapshots;
+using Granary.Snapshots;
 using Spectre.Console;
 
 namespace Granary.Server.Commands;

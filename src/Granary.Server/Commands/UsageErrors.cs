@@ -1,6 +1,6 @@
 using System.CommandLine;
-using Granary.Hosting.Configuration;
 using Granary.Replication.Postgres.ConnectionStrings;
+using Granary.Settings;
 
 namespace Granary.Server.Commands;
 

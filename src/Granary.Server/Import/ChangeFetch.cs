@@ -2,7 +2,7 @@ using Google.Protobuf;
 using Granary.Client;
 using Granary.Protos;
 using Granary.Server.Commands;
-using Granary.Storage.Snapshots;
+using Granary.Snapshots;
 using Grpc.Core;
 
 namespace Granary.Server.Import;

@@ -2,7 +2,9 @@ using Granary.Client;
 using Granary.Client.Connections;
 using Granary.Protos;
 using Granary.Server.Commands;
-using Granary.Storage.Snapshots;
+using Granary.Snapshots;
+using Granary.Snapshots.Ordering;
+using Granary.Storage.Copies;
 using Granary.Storage.Stores.Rocks;
 
 namespace Granary.Server.Import;

@@ -1,5 +1,5 @@
 using Granary.Server.Commands;
-using Granary.Storage.Snapshots;
+using Granary.Snapshots;
 
 namespace Granary.Server.Import;
 

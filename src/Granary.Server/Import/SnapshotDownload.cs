@@ -2,7 +2,7 @@ using Granary.Client;
 using Granary.Files;
 using Granary.Protos;
 using Granary.Server.Commands;
-using Granary.Storage.Snapshots;
+using Granary.Storage.Copies;
 
 namespace Granary.Server.Import;
 

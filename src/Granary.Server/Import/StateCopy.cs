@@ -3,7 +3,8 @@ using Granary.Client;
 using Granary.Client.Connections;
 using Granary.Protos;
 using Granary.Server.Commands;
-using Granary.Storage.Snapshots;
+using Granary.Snapshots;
+using Granary.Storage.Copies;
 using Grpc.Core;
 using KeyValue = Granary.Protos.KeyValue;
 

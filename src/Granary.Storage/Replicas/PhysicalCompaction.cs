@@ -1,5 +1,6 @@
 using System.Buffers.Binary;
 using System.Diagnostics;
+using Granary.Storage.Binary;
 using Granary.Storage.Stores;
 
 namespace Granary.Storage.Replicas;
@@ -18,7 +19,7 @@ public sealed class PhysicalCompaction(Replica replica, int eventsPerStep)
     private long _start;
 
     // The first event of the next step.
-    private EventPlace _position;
+    private EventPosition _position;
 
     // The content to which the progress belongs.
     private StoreContent _content = replica.Content;
@@ -90,7 +91,7 @@ public sealed class PhysicalCompaction(Replica replica, int eventsPerStep)
         }
 
         var done = count <= eventsPerStep;
-        var position = done ? new EventPlace(target) : EventPlace.Behind(last!.Value);
+        var position = done ? new EventPosition(target) : EventPosition.Behind(last!.Value);
 
         // The events of the compacted revision itself stay: a watch may still start there.
         batch.DeleteRange(Family.Events, StoredEvent.Key(0, 0), StoredEvent.Key(Math.Min(position.Revision, target), 0));

@@ -2,7 +2,6 @@ using System.Diagnostics;
 using System.Diagnostics.CodeAnalysis;
 using System.Diagnostics.Metrics;
 using Granary.Storage.Stores;
-using Granary.Storage.Usage;
 
 namespace Granary.Storage.Replicas;
 

@@ -1,6 +1,7 @@
 using System.Text;
 using Google.Protobuf;
 using Granary.Protos;
+using Granary.Storage.Binary;
 using Granary.Storage.Stores;
 
 namespace Granary.Storage.Replicas;
@@ -298,7 +299,7 @@ public sealed class ReplicaCheck
 
     /// <summary>Whether a bulk deletion has deleted a version, but has not removed it from the store yet.</summary>
     private bool IsLeaving(ReadOnlySpan<byte> key, KeyValue keyValue) =>
-        DeferredDeletion.Find(State.Deferred, key, keyValue.ModRevision, keyValue.Lease) >= 0;
+        DeferredBulkDeletion.Find(State.Deferred, key, keyValue.ModRevision, keyValue.Lease) >= 0;
 
     private bool Has(Family family, ReadOnlySpan<byte> key) => _snapshot.Read(family, key, 0, static (_, _) => string.Empty) is not null;
 

@@ -31,7 +31,7 @@ public sealed class LargeLeaseTests
         using var view = store.Replica.View();
         Assert.Equal(0, view.CountAttached(7, Stop).Count);
         var revoke = new LeaseRevokeRequest { ID = 7 };
-        Assert.Throws<LargeDeletionException>(() => new BatchEvaluation(view, evaluatesLarge: false).Revoke(revoke, Stop));
+        Assert.Throws<BulkDeletionException>(() => new BatchEvaluation(view, evaluatesLarge: false).Revoke(revoke, Stop));
         var beside = new BatchEvaluation(view, evaluatesLarge: true);
         beside.Revoke(revoke, Stop);
         Assert.Empty(beside.Commits);

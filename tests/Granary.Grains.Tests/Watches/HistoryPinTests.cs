@@ -1,4 +1,4 @@
-using Granary.Grains.Watches;
+using Granary.Grains.Maintenance;
 using Microsoft.Extensions.Time.Testing;
 
 namespace Granary.Grains.Tests.Watches;

@@ -1,4 +1,5 @@
 using Google.Protobuf;
+using Granary.Grains.Maintenance;
 using Granary.Grains.Watches;
 using Granary.Protos;
 using Granary.Storage.Replicas;

@@ -1,6 +1,5 @@
 using CsCheck;
 using Google.Protobuf;
-using Granary.Grains.Watches;
 using Granary.Model;
 using Granary.Protos;
 using FilterType = Granary.Protos.WatchCreateRequest.Types.FilterType;

@@ -83,7 +83,7 @@ public sealed class CommitLogTests : IDisposable
         Volatile.Write(ref version, 2);
         await Assert.AllAsync(records, record => log.Administer(record, Caller.Server));
         using var snapshot = _replica.Store.Snapshot();
-        var stored = Storage.Snapshots.ReplicaCopy.StateOf(snapshot);
+        var stored = Storage.Copies.ReplicaCopy.StateOf(snapshot);
         Assert.Equal((6, true, 1), (stored.Format, stored.Ranges!.IsAutomaticAt(1), stored.Limits.Count));
     }
 

@@ -2,6 +2,7 @@ using Google.Protobuf;
 using Granary.Mvcc.Evaluation;
 using Granary.Protos;
 using Granary.Replication.Roles;
+using Granary.Storage.Binary;
 using Granary.Storage.Replicas;
 using Granary.TestSupport;
 using Microsoft.Extensions.Logging.Abstractions;

@@ -30,7 +30,8 @@ internal sealed class SimulatedCluster : IAsyncDisposable
 
     public Safeguards Safeguards { get; init; } = Safeguards.All;
 
-    public ClusterTimes Times { get; init; } = new() { LeaseTime = TimeSpan.FromMilliseconds(100), HeartbeatInterval = TimeSpan.FromMilliseconds(20) };
+    public ClusterTimes Times { get; init; } =
+        new() { ElectionTimeout = TimeSpan.FromMilliseconds(100), HeartbeatInterval = TimeSpan.FromMilliseconds(20) };
 
     public long MaxBatchBytes { get; init; } = 1 << 20;
 

@@ -2,8 +2,8 @@ using System.CommandLine;
 using System.CommandLine.Parsing;
 using System.Text.Json;
 using System.Text.Json.Serialization;
-using Granary.Hosting.Configuration;
 using Granary.Server.Commands;
+using Granary.Settings;
 
 namespace Granary.Server.Tests.Releases;
 
@@ -56,7 +56,7 @@ public sealed class ReleasedCommandLineTests : IDisposable
 
     [Fact]
     public void Every_effective_flag_is_a_setting_of_GranaryHost() =>
-        Assert.All(EffectiveFlags, static flag => Settings.CheckNames([NameAndValue(flag.Argument).Key]));
+        Assert.All(EffectiveFlags, static flag => SettingsReader.CheckNames([NameAndValue(flag.Argument).Key]));
 
     [Fact]
     public void Every_environment_variable_is_equivalent_to_its_flag() => Assert.All(AcceptedFlags, static flag =>
@@ -97,7 +97,7 @@ public sealed class ReleasedCommandLineTests : IDisposable
     private static string Options(string[] arguments, Dictionary<string, string>? environment = null)
     {
         var (flags, configFile) = ServeCommand.FlagsOf(Parse(arguments));
-        return JsonSerializer.Serialize(Settings.Read(flags, configFile, environment ?? [], warn: static _ => { }), Json);
+        return JsonSerializer.Serialize(SettingsReader.Read(flags, configFile, environment ?? [], warn: static _ => { }), Json);
     }
 
     private static ParseResult Parse(string[] arguments)

@@ -12,7 +12,7 @@ namespace Granary.Snapshots.Tests.Backups;
 /// <summary>A restore to a random revision of a random workload equals what the server itself reported at that revision.</summary>
 public sealed class ModelTests : BackupTest
 {
-    private const int LargeDeletionKeys = 20_000;
+    private const int BulkDeletionKeys = 20_000;
 
     // The expected state of everything but the keys, from the revision at which each took effect.
     private readonly List<(long Revision, string State)> _states = [];
@@ -142,7 +142,7 @@ public sealed class ModelTests : BackupTest
             await kv.DeleteRangeAsync(new DeleteRangeRequest { Key = Bytes("large/"), RangeEnd = Bytes("large0") }, cancellationToken: Stop);
         }
 
-        foreach (var part in Enumerable.Range(0, _hasLargePrefix ? 0 : LargeDeletionKeys).Chunk(1000))
+        foreach (var part in Enumerable.Range(0, _hasLargePrefix ? 0 : BulkDeletionKeys).Chunk(1000))
         {
             var puts = part.Select(number => new RequestOp { RequestPut = new PutRequest { Key = Bytes($"large/{number}"), Lease = lease } });
             await kv.TxnAsync(new TxnRequest { Success = { puts } }, cancellationToken: Stop);

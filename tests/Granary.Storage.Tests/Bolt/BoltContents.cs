@@ -1,7 +1,7 @@
 using System.Buffers;
 using System.Text;
 using CsCheck;
-using Granary.Storage.Bolt;
+using Granary.Snapshots.Bolt;
 
 namespace Granary.Storage.Tests.Bolt;
 

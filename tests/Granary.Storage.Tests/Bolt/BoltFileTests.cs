@@ -1,6 +1,6 @@
 using System.Buffers.Binary;
 using CsCheck;
-using Granary.Storage.Bolt;
+using Granary.Snapshots.Bolt;
 
 namespace Granary.Storage.Tests.Bolt;
 

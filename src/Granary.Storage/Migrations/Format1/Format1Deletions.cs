@@ -2,13 +2,14 @@ using System.Buffers.Binary;
 using Google.Protobuf;
 using Granary.Mvcc.Keys;
 using Granary.Protos;
+using Granary.Storage.Binary;
 using Granary.Storage.Replicas;
 using Granary.Storage.Stores;
 
 namespace Granary.Storage.Migrations.Format1;
 
 /// <summary>
-/// Reads the bulk deletions that a store of format 1 has committed but not finished; see <see cref="DeferredDeletion"/>.
+/// Reads the bulk deletions that a store of format 1 has committed but not finished; see <see cref="DeferredBulkDeletion"/>.
 /// <code>
 /// meta  "bulk deletion", revision, first sub       → next sub, next key, the deletion
 /// meta  "deleted key", revision, first sub, key    → mod revision of a version that moved to the history before its event was stored
@@ -17,7 +18,7 @@ namespace Granary.Storage.Migrations.Format1;
 internal sealed class Format1Deletions
 {
     private readonly IStoreSnapshot _snapshot;
-    private readonly List<DeferredDeletion> _all = [];
+    private readonly List<DeferredBulkDeletion> _all = [];
 
     public Format1Deletions(IStoreSnapshot snapshot)
     {
@@ -31,24 +32,25 @@ internal sealed class Format1Deletions
             var value = new ByteReader(cursor.Value);
             var nextSub = (int)value.Varint();
             var position = ByteString.CopyFrom(value.LengthAndBytes());
-            _all.Add(new DeferredDeletion(revision, firstSub, Format1Records.ReadBulkDeletion(ref value)) { NextSub = nextSub, Position = position });
+            _all.Add(new DeferredBulkDeletion(
+                revision, firstSub, Format1Records.ReadBulkDeletion(ref value)) { NextSub = nextSub, Position = position });
         }
     }
 
     /// <summary>In commit order.</summary>
-    public IReadOnlyList<DeferredDeletion> All => _all;
+    public IReadOnlyList<DeferredBulkDeletion> All => _all;
 
     private static ReadOnlySpan<byte> Prefix => "bulk deletion"u8;
 
     private static ReadOnlySpan<byte> MovedPrefix => "deleted key"u8;
 
     /// <summary>The deletion that has deleted a version that is still in <see cref="Family.Latest"/>; null if the version is current.</summary>
-    public DeferredDeletion? Covering(KeyValue version) =>
-        DeferredDeletion.Find(_all, version.Key.Span, version.ModRevision, version.Lease) is >= 0 and var index ? _all[index] : null;
+    public DeferredBulkDeletion? Covering(KeyValue version) =>
+        DeferredBulkDeletion.Find(_all, version.Key.Span, version.ModRevision, version.Lease) is >= 0 and var index ? _all[index] : null;
 
     /// <summary>The keys whose delete events are not stored yet, in key order, which is the order of their sub-revisions.</summary>
     /// <exception cref="InvalidDataException">Their number differs from the one that was committed.</exception>
-    public IEnumerable<ByteString> PendingKeys(DeferredDeletion deletion)
+    public IEnumerable<ByteString> PendingKeys(DeferredBulkDeletion deletion)
     {
         using var unmoved = Candidates(deletion).Where(version => ReferenceEquals(Covering(version), deletion)).Select(static version => version.Key).GetEnumerator();
         using var moved = MovedKeys(deletion).GetEnumerator();
@@ -74,7 +76,7 @@ internal sealed class Format1Deletions
         }
     }
 
-    private IEnumerable<KeyValue> Candidates(DeferredDeletion deletion) =>
+    private IEnumerable<KeyValue> Candidates(DeferredBulkDeletion deletion) =>
         deletion.Deletion.Keys is { } keys ? VersionsIn(keys, deletion.Position) : VersionsAttachedTo(deletion.Deletion.Lease, deletion.Position);
 
     private IEnumerable<KeyValue> VersionsIn(KeyRange keys, ByteString position)
@@ -99,7 +101,7 @@ internal sealed class Format1Deletions
         }
     }
 
-    private IEnumerable<ByteString> MovedKeys(DeferredDeletion deletion)
+    private IEnumerable<ByteString> MovedKeys(DeferredBulkDeletion deletion)
     {
         byte[] prefix = [.. MovedPrefix, .. StoredEvent.Key(deletion.Revision, deletion.FirstSub)];
         using var cursor = _snapshot.ScanOnce(

@@ -1,6 +1,7 @@
 using Google.Protobuf;
 using Granary.Mvcc.Evaluation;
 using Granary.Mvcc.Keys;
+using Granary.Storage.Binary;
 using Granary.Storage.Replicas;
 
 namespace Granary.Storage.Migrations.Format1;

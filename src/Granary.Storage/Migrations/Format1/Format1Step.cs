@@ -1,6 +1,6 @@
 using Google.Protobuf;
+using Granary.Storage.Copies;
 using Granary.Storage.Replicas;
-using Granary.Storage.Snapshots;
 using Granary.Storage.Stores;
 
 namespace Granary.Storage.Migrations.Format1;

@@ -2,8 +2,9 @@ using System.Buffers.Binary;
 using Google.Protobuf;
 using Granary.Mvcc.Evaluation;
 using Granary.Protos;
+using Granary.Storage.Binary;
+using Granary.Storage.Copies;
 using Granary.Storage.Replicas;
-using Granary.Storage.Snapshots;
 using Granary.Storage.Stores;
 
 namespace Granary.Storage.Migrations.Format1;

@@ -1,5 +1,5 @@
 using System.Runtime.InteropServices;
-using Granary.Storage.Replicas;
+using Granary.Storage.Binary;
 
 namespace Granary.Storage.Stores.Rocks;
 

@@ -1,0 +1,124 @@
+using Granary.Grains.KeyRanges;
+using Granary.Mvcc.Auth;
+using Granary.Mvcc.Errors;
+using Granary.Protos;
+using Granary.Replication.Roles;
+using Granary.Storage.Replicas;
+using Microsoft.Extensions.Hosting;
+using Microsoft.Extensions.Logging;
+
+namespace Granary.Grains.Maintenance;
+
+/// <summary>
+/// Compacts automatically, in one of etcd's two modes: periodically, to the revision that was current one retention period ago, or by
+/// revision, to a fixed number of revisions before the current one.
+/// </summary>
+public sealed partial class AutoCompaction(
+    Replica replica, ILeadership leadership, IGrainFactory grains, AutoCompactionOptions options, TimeProvider time, ILogger<AutoCompaction> logger) : BackgroundService
+{
+    private const int SamplesPerInterval = 10;
+
+    private static readonly TimeSpan ShortestPause = TimeSpan.FromMilliseconds(1);
+    private static readonly TimeSpan LongestInterval = TimeSpan.FromHours(1);
+    private static readonly TimeSpan RevisionInterval = TimeSpan.FromMinutes(5);
+
+    // The last revision that this service compacted to, so that an idle store is not compacted again.
+    private long _compacted;
+
+    protected override async Task ExecuteAsync(CancellationToken stoppingToken)
+    {
+        try
+        {
+            if (options.RetentionPeriod > TimeSpan.Zero)
+            {
+                await ByTime(stoppingToken);
+            }
+            else if (options.RetentionRevisions > 0)
+            {
+                await ByRevision(stoppingToken);
+            }
+        }
+        catch (OperationCanceledException) when (stoppingToken.IsCancellationRequested)
+        {
+            // The server is stopping.
+        }
+    }
+
+    /// <summary>
+    /// Samples the revision several times per interval. Once the samples span a retention period, the oldest is the revision to compact to.
+    /// </summary>
+    private async Task ByTime(CancellationToken stoppingToken)
+    {
+        var interval = options.RetentionPeriod < LongestInterval ? options.RetentionPeriod : LongestInterval;
+        var pause = interval / SamplesPerInterval;
+        pause = pause > ShortestPause ? pause : ShortestPause;
+        var samples = (int)Math.Ceiling(options.RetentionPeriod / pause);
+        var revisions = new Queue<long>();
+        var sinceLast = 0;
+        while (true)
+        {
+            revisions.Enqueue(replica.State.Revision);
+            if (revisions.Count > samples)
+            {
+                var revision = revisions.Dequeue();
+                sinceLast++;
+
+                // Compact as soon as the first period is over, then once per interval. A failed compaction is retried at the next sample.
+                if (sinceLast == 1 || sinceLast > SamplesPerInterval)
+                {
+                    sinceLast = await Compact(revision) ? 1 : 0;
+                }
+            }
+
+            await Task.Delay(pause, time, stoppingToken);
+        }
+    }
+
+    private async Task ByRevision(CancellationToken stoppingToken)
+    {
+        while (true)
+        {
+            await Task.Delay(RevisionInterval, time, stoppingToken);
+            await Compact(replica.State.Revision - options.RetentionRevisions);
+        }
+    }
+
+    /// <summary>Compacts. Returns false if that failed and should be retried.</summary>
+    private async Task<bool> Compact(long revision)
+    {
+        // In a cluster, only the leader compacts.
+        var leader = leadership.Leader;
+        if (!leader.IsOwn || revision <= 0 || revision <= Math.Max(_compacted, replica.State.CompactedRevision))
+        {
+            return true;
+        }
+
+        try
+        {
+            await grains.GetGrain<IKeyspaceGrain>(KeyRangeGrainKey.OfKeyspace(leader.Term))
+                .Compact(new CompactionRequest { Revision = revision }, Caller.Server, CancellationToken.None);
+        }
+        catch (EtcdException exception) when (exception.Error == EtcdError.Compacted)
+        {
+            // A client has already compacted this revision.
+        }
+        catch (Exception exception)
+        {
+            Log.Failed(logger, revision, exception.Message);
+            return false;
+        }
+
+        _compacted = revision;
+        Log.Compacting(logger, revision);
+        return true;
+    }
+
+    private static partial class Log
+    {
+        [LoggerMessage(1, LogLevel.Information, "Compacting to revision {Revision} according to --auto-compaction-retention.")]
+        public static partial void Compacting(ILogger logger, long revision);
+
+        [LoggerMessage(2, LogLevel.Warning, "Automatic compaction to revision {Revision} failed and will be retried: {Reason}")]
+        public static partial void Failed(ILogger logger, long revision, string reason);
+    }
+}

@@ -1,0 +1,34 @@
+using Granary.Mvcc.Auth;
+using Granary.Protos;
+
+namespace Granary.Api.Membership;
+
+/// <summary>The membership operations of the API. Every method throws <see cref="Mvcc.Errors.EtcdException"/> with etcd's error.</summary>
+internal interface IMembers
+{
+    /// <summary>The <see cref="Replication.Engines.ClusterVersion"/>.</summary>
+    int Version { get; }
+
+    /// <inheritdoc cref="Replication.Engines.IMemberRegistry.Warnings"/>
+    IEnumerable<string> Warnings => [];
+
+    /// <param name="mustBeCurrent">False if the last known list is acceptable while the registry is unavailable or slow.</param>
+    Task<IReadOnlyList<Member>> List(bool mustBeCurrent);
+
+    /// <summary>Returns the applied index of each member with a replica that responds in time.</summary>
+    Task<IReadOnlyList<(ulong Id, long Index)>> AppliedIndexes(CancellationToken cancellationToken);
+
+    /// <summary>Adds a member that is yet to be started, with one of its peer URLs.</summary>
+    Task<Member> Add(IReadOnlyList<string> peerUrls, bool isLearner);
+
+    Task SetPeerUrls(ulong id, IReadOnlyList<string> peerUrls, Caller caller);
+
+    /// <summary>Promotes a learner, so that it can become the leader, if it has nearly caught up with this member.</summary>
+    Task Promote(ulong id, CancellationToken cancellationToken);
+
+    /// <summary>Removes a member. It can no longer be the leader, and exits as soon as it notices.</summary>
+    Task Remove(ulong id);
+
+    /// <summary>Transfers leadership from this member to another, after the writes in flight have finished.</summary>
+    Task TransferLeadership(ulong id, CancellationToken cancellationToken);
+}

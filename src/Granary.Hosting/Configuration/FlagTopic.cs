@@ -1,4 +1,0 @@
-namespace Granary.Hosting.Configuration;
-
-/// <summary>Flags that the help lists under one heading.</summary>
-internal sealed record FlagTopic(string Title, IReadOnlyList<Flag> Flags);

@@ -1,0 +1,28 @@
+using Granary.Api;
+using Granary.Replication.Raft.Startup;
+using Granary.Settings;
+
+namespace Granary.Hosting.Engines;
+
+/// <summary>Translates a server's settings for the Raft engine.</summary>
+internal static class RaftEngineSettings
+{
+    public static RaftEngineOptions Of(ServerOptions options, RaftDirectory directory, IPeerSecurity? tls) => new()
+    {
+        Directory = directory,
+        Name = options.Name,
+        PeerUrls = RaftSettings.PeerUrlsOf(options),
+        InitialCluster = RaftSettings.InitialClusterOf(options),
+        Journal = path => LogSizes.For(path, options.MaxRequestBytes),
+        ListenEndPoints = [.. options.ListenPeerUrls.Select(static url => url.EndPoint!)],
+        Security = tls,
+        Release = ProductVersion.Granary,
+        Times = options.Times,
+        IsJoining = options.Raft.IsJoining,
+        IsWitness = options.Raft.IsWitness,
+        ForcesNewCluster = options.Raft.ForcesNewCluster,
+        ChecksReconfiguration = options.Raft.ChecksReconfiguration,
+        LogBytes = options.Raft.LogBytes,
+        WitnessLogBytes = options.Raft.WitnessLogBytes ?? 4 * Math.Max(options.Raft.LogBytes, RaftEngineOptions.DefaultLogBytes),
+    };
+}

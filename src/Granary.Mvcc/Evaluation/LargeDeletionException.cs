@@ -1,4 +1,0 @@
-namespace Granary.Mvcc.Evaluation;
-
-/// <summary>A request deletes too much for a batch in which other writes wait. It must be evaluated separately.</summary>
-public sealed class LargeDeletionException() : Exception("The deletion exceeds the size limit of its batch.");

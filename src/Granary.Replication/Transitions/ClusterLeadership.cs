@@ -1,0 +1,57 @@
+using Granary.Mvcc.Errors;
+using Granary.Replication.Engines;
+using Granary.Replication.Roles;
+using Granary.Storage.Replicas;
+
+namespace Granary.Replication.Transitions;
+
+/// <summary>A cluster member's view of its leader, and of how far its own replica lags.</summary>
+internal sealed class ClusterLeadership(RoleLoop roles, ILogEngine engine, KnownLeader known, Replica replica, Follower follower, ClusterTimes times) : ILeadership
+{
+    public ulong MemberId => roles.MemberId;
+
+    public bool IsLearner => engine.IsLearner && !Leader.IsOwn;
+
+    public Leader Leader => known.Leader;
+
+    public bool IsLeaderAlive => Leader.IsOwn ? roles.Leading?.IsLeading is true : known.LastHeartbeat.IsWithin(times.ElectionTimeout / 2);
+
+    public ValueTask<Leader> WaitForLeader(CancellationToken cancellationToken) => Leader is var leader && CanServe(leader) ? new(leader) : AwaitLeader(cancellationToken);
+
+    public void ReportUnreachable(Leader leader)
+    {
+        if (ReferenceEquals(leader, Leader) && !leader.IsOwn)
+        {
+            known.LastHeartbeat.Forget();
+        }
+    }
+
+    public Task Changed(Leader seen, CancellationToken cancellationToken) => known.Changed(seen, cancellationToken);
+
+    public ValueTask WaitForApplied(long index, CancellationToken cancellationToken) => new(follower.Reached(state => state.AppliedIndex >= index, cancellationToken));
+
+    public ValueTask WaitForRevision(long revision, CancellationToken cancellationToken) => new(follower.Reached(state => state.Revision >= revision, cancellationToken));
+
+    /// <summary>Whether requests can be served under a leader: it sends heartbeats, and this member has all records from before its term.</summary>
+    public bool CanServe(Leader leader) => leader.IsOwn || (leader.Term > 0 && replica.State.LeaderId == leader.Id && IsLeaderAlive);
+
+    private async ValueTask<Leader> AwaitLeader(CancellationToken cancellationToken)
+    {
+        var start = BootClock.Instance.GetTimestamp();
+        while (true)
+        {
+            var changed = known.NextChange;
+            var leader = Leader;
+            if (CanServe(leader))
+            {
+                return leader;
+            }
+
+            EtcdException.ThrowIf(roles.Failure is null ? null : EtcdError.Stopped);
+            var left = times.RequestTimeout - BootClock.Instance.GetElapsedTime(start);
+            EtcdException.ThrowIf(left <= TimeSpan.Zero ? EtcdError.Timeout : null);
+            await changed.WaitAsync(left, cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            cancellationToken.ThrowIfCancellationRequested();
+        }
+    }
+}

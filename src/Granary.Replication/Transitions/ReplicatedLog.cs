@@ -1,0 +1,32 @@
+using Granary.Mvcc.Auth;
+using Granary.Mvcc.Errors;
+using Granary.Replication.Commits;
+using Granary.Storage.Replicas;
+
+namespace Granary.Replication.Transitions;
+
+/// <summary>The commit log of a cluster member: that of its current term while it is the leader. Otherwise every write is rejected.</summary>
+internal sealed class ReplicatedLog(RoleLoop roles, Replica replica, Func<DiskCapacity>? disk) : ICommitLog
+{
+    public long Term => replica.State.Term;
+
+    public string? Failure => roles.Failure;
+
+    public Task Failed => roles.Failed;
+
+    public string? Shortage => roles.Leading?.Shortage ?? (disk?.Invoke() ?? DiskCapacity.Writes).Shortage();
+
+    public bool IsLeading => roles.Leading?.IsLeading is true;
+
+    private CommitLog Leading => roles.Leading ?? throw new EtcdException(EtcdError.LeaderChanged);
+
+    public ValueTask ConfirmLeadership(CancellationToken cancellationToken) => Leading.ConfirmLeadership(cancellationToken);
+
+    public Task<AppendOutcome> Append(CommitBatch batch) => Leading.Append(batch);
+
+    public Task Compact(long revision, Caller caller) => Leading.Compact(revision, caller);
+
+    public Task Administer(LogRecord record, Caller caller) => Leading.Administer(record, caller);
+
+    public Task ChangeAuth(Func<AuthState, AuthChange?> evaluate) => Leading.ChangeAuth(evaluate);
+}

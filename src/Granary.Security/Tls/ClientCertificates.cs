@@ -1,0 +1,40 @@
+using System.Security.Cryptography.X509Certificates;
+using Granary.Client.Connections;
+using Granary.Settings;
+
+namespace Granary.Security.Tls;
+
+/// <summary>Validates client certificates as Go's crypto/tls does, and then checks the allowed host names and the revocation list.</summary>
+internal sealed class ClientCertificates(TlsOptions options, CertificateFiles files, IntermediateCache intermediates)
+{
+    private const string ClientAuthentication = "1.3.6.1.5.5.7.3.2";
+
+    /// <summary>The policy with which the handshake builds a chain.</summary>
+    public X509ChainPolicy Policy { get; } = ChainTrust.Policy(files.Authorities);
+
+    /// <summary>Whether a certificate is valid for one of these hosts.</summary>
+    public static bool IsForOneOf(X509Certificate2 certificate, IEnumerable<string> hosts) =>
+        hosts.Any(host => Uri.CheckHostName(host) != UriHostNameType.Unknown && certificate.MatchesHostname(host, allowWildcards: true, allowCommonName: false));
+
+    /// <summary>Returns why a client is rejected, or null.</summary>
+    /// <param name="certificate">The client's certificate, if it sent one.</param>
+    /// <param name="built">The chain that the handshake built with <see cref="Policy"/>.</param>
+    public string? Objection(X509Certificate2? certificate, X509Chain? built)
+    {
+        if (certificate is null || built is null)
+        {
+            return "the client sent no certificate";
+        }
+
+        var (chain, objection) = ChainTrust.Verify(certificate, built, files.Authorities, intermediates.Of(certificate));
+        objection ??= chain.All(static link => ChainTrust.AllowsUsage(link, ClientAuthentication)) ? null : "the extended key usage of the certificate or of its CA does not allow clientAuth";
+        objection ??= options.ClientCertAllowedHostnames is { Count: > 0 } hosts && !IsForOneOf(certificate, hosts) ? $"it is valid for none of {string.Join(", ", hosts)}" : null;
+        objection ??= files.Revoked.Objection(chain);
+        if (objection is null)
+        {
+            intermediates.Add(chain);
+        }
+
+        return objection;
+    }
+}

@@ -1,0 +1,46 @@
+using Granary.Replication.Raft.Startup;
+using Founders = Granary.Replication.Raft.Startup.InitialCluster;
+
+namespace Granary.Settings;
+
+/// <summary>The flags of the Raft engine. <see cref="RaftEngineOptions"/> describes them.</summary>
+internal sealed record RaftSettings
+{
+    /// <summary>The text of the flag. It is parsed only for this engine, because the others ignore it.</summary>
+    public string? InitialCluster { get; init; }
+
+    public string Token { get; init; } = Founders.DefaultToken;
+
+    public bool IsJoining { get; init; }
+
+    public bool IsWitness { get; init; }
+
+    public bool ForcesNewCluster { get; init; }
+
+    public bool ChecksReconfiguration { get; init; } = true;
+
+    public long LogBytes { get; init; } = RaftEngineOptions.DefaultLogBytes;
+
+    public long? WitnessLogBytes { get; init; }
+
+    public bool NamesSeveralMembers => InitialCluster?.Split(',', StringSplitOptions.RemoveEmptyEntries | StringSplitOptions.TrimEntries)
+        .DistinctBy(static member => member.Split('=')[0].Trim()).Count() > 1;
+
+    public static IReadOnlyList<string> PeerUrlsOf(ServerOptions options) => [.. options.AdvertisedPeerUrls.Select(static url => url.TrimEnd('/'))];
+
+    /// <exception cref="SettingsException">The flag is malformed.</exception>
+    public static Founders InitialClusterOf(ServerOptions options)
+    {
+        try
+        {
+            var members = options.Raft.InitialCluster is { } text
+                ? Founders.Parse(text, static url => FlagValues.Urls(url) is [var one] ? one.TrimEnd('/') : throw new FormatException("a member has no URL"))
+                : new Founders([(options.Name, PeerUrlsOf(options))]);
+            return members with { Token = options.Raft.Token };
+        }
+        catch (FormatException exception)
+        {
+            throw new SettingsException($"--initial-cluster: {exception.Message}");
+        }
+    }
+}

@@ -1,0 +1,158 @@
+using System.Diagnostics;
+using Granary.Mvcc.Evaluation;
+using Granary.Storage.Binary;
+using Granary.Storage.Stores;
+
+namespace Granary.Storage.Replicas;
+
+/// <summary>Turns log records into staged changes, and collects their commits for the feed. Only the applying thread uses it.</summary>
+internal sealed class RecordApplier(StagedState staged, VersionWriter versions, DeletionCleanup cleanup)
+{
+    private readonly ByteWriter _key = new();
+    private readonly ByteWriter _value = new();
+
+    /// <summary>The commits that were applied since the last <see cref="PublishCommits"/>.</summary>
+    public List<AppliedCommit> Commits { get; } = [];
+
+    /// <exception cref="InvalidOperationException">The record does not follow from the state. The staged state is then torn.</exception>
+    public void Apply(long index, LogRecord record)
+    {
+        staged.BeginChange();
+        staged.State = staged.State with { AppliedIndex = index };
+        switch (record)
+        {
+            case CommitsRecord commits:
+                ApplyCommits(commits);
+                break;
+            case CompactionRecord compaction:
+                staged.State = staged.State with { CompactedRevision = compaction.Revision };
+                break;
+            case TermRecord term:
+                staged.State = staged.State with
+                {
+                    Term = term.Term,
+                    LeaderId = term.LeaderId,
+                    ClusterId = term.ClusterId,
+                    MemberId = term.MemberId,
+
+                    // A later term repeats the current map, but without its automatic boundaries marked.
+                    Ranges = staged.State.Ranges ?? term.Ranges,
+                };
+                staged.RangesChanged = true;
+                break;
+            case RangeChangeRecord ranges:
+                staged.State = staged.State with { Ranges = staged.State.Ranges!.With(ranges.Change), Format = StoreFormat.Extended };
+                staged.RangesChanged = true;
+                break;
+            case LimitRecord limit:
+                staged.State = staged.State with { Limits = staged.State.Limits.With(limit.Limit), Format = StoreFormat.Extended };
+                StoredLimits.Put(staged.Batch, staged.State.Limits);
+                break;
+            case PeerUrlsRecord peers:
+                staged.State = staged.State with { PeerUrls = peers.Urls };
+                staged.MembersChanged = true;
+                break;
+            case AlarmRecord alarm:
+                staged.State = staged.State with { Alarms = alarm.ApplyTo(staged.State.Alarms) };
+                staged.MembersChanged = true;
+                break;
+            case AuthRecord auth:
+                staged.State = staged.State with { Auth = staged.State.Auth.With(auth.Change) };
+                AuthRecords.Put(staged.Batch, auth.Change, staged.State.Auth.EnabledAt);
+                break;
+        }
+
+        staged.EndChange();
+    }
+
+    /// <summary>Adds the collected commits to the feed. They must be visible already, because a subscriber may read the state at their revisions.</summary>
+    public void PublishCommits(CommitFeed feed, ActivityContext span)
+    {
+        if (Commits.Count == 0)
+        {
+            return;
+        }
+
+        if (span != default)
+        {
+            for (var i = 0; i < Commits.Count; i++)
+            {
+                Commits[i] = Commits[i] with { Span = span };
+            }
+        }
+
+        feed.Publish(Commits);
+        Commits.Clear();
+    }
+
+    private void ApplyCommits(CommitsRecord record)
+    {
+        var revision = staged.State.Revision;
+        if (record.FirstRevision != revision + 1)
+        {
+            throw new InvalidOperationException($"Revision {record.FirstRevision} does not directly follow revision {revision}.");
+        }
+
+        foreach (var commit in record.Commits)
+        {
+            revision++;
+            Commits.Add(new AppliedCommit(revision, ApplyCommit(commit, revision), default));
+        }
+
+        foreach (var change in record.LeaseChanges)
+        {
+            ApplyLeaseChange(change);
+        }
+
+        staged.State = staged.State with { Revision = revision };
+    }
+
+    /// <summary>Returns the commit's effects with the versions that they superseded, which a decoded record lacks and watchers need.</summary>
+    private IReadOnlyList<Effect> ApplyCommit(IReadOnlyList<Effect> commit, long revision)
+    {
+        var sub = 0;
+        Effect[]? completed = null;
+        for (var i = 0; i < commit.Count; i++)
+        {
+            var effect = commit[i];
+            if (effect.Bulk is { } bulk)
+            {
+                cleanup.Add(bulk, revision, sub);
+            }
+            else
+            {
+                if (effect.PreviousModRevision == 0 && cleanup.Count > 0)
+                {
+                    cleanup.BeforeCreate(effect.Pair.Key, revision);
+                }
+
+                var previous = versions.Write(effect, revision, sub);
+                if (!ReferenceEquals(previous, effect.Previous))
+                {
+                    completed ??= [.. commit];
+                    completed[i] = effect with { Previous = previous };
+                }
+            }
+
+            sub += effect.Count;
+        }
+
+        return completed ?? commit;
+    }
+
+    private void ApplyLeaseChange(LeaseChange change)
+    {
+        _key.Clear();
+        LeaseKey.Write(_key, change.Id);
+        if (change.TtlSeconds == 0)
+        {
+            staged.Batch.Delete(Family.Leases, _key.Written);
+        }
+        else
+        {
+            _value.Clear();
+            _value.Varint(change.TtlSeconds);
+            staged.Batch.Put(Family.Leases, _key.Written, _value.Written);
+        }
+    }
+}

@@ -1,0 +1,80 @@
+using Google.Protobuf;
+using Granary.Protos;
+using Granary.Storage.Binary;
+
+namespace Granary.Storage.Replicas;
+
+/// <summary>
+/// The stored encoding of a key-value: create revision, mod revision, version, lease and the sub-revision of its put as varints, then the value. The key
+/// is stored separately.
+/// </summary>
+internal static class KeyValueCodec
+{
+    public static void Write(ByteWriter target, KeyValue keyValue, int sub)
+    {
+        target.Varint(keyValue.CreateRevision);
+        target.Varint(keyValue.ModRevision);
+        target.Varint(keyValue.Version);
+        target.Varint(keyValue.Lease);
+        target.Varint(sub);
+        target.Bytes(keyValue.Value.Span);
+    }
+
+    public static KeyValue Read(ReadOnlySpan<byte> stored, ByteString key, bool withValue = true)
+    {
+        var reader = new ByteReader(stored);
+        var keyValue = new KeyValue
+        {
+            Key = key,
+            CreateRevision = reader.Varint(),
+            ModRevision = reader.Varint(),
+            Version = reader.Varint(),
+            Lease = reader.Varint(),
+        };
+        reader.Varint();
+        if (withValue && !reader.IsAtEnd)
+        {
+            keyValue.Value = ByteString.CopyFrom(reader.Rest);
+        }
+
+        return keyValue;
+    }
+
+    /// <summary>Reads the revision and sub-revision of the put.</summary>
+    public static (long ModRevision, int Sub) ReadPlace(ReadOnlySpan<byte> stored)
+    {
+        var reader = new ByteReader(stored);
+        reader.Varint();
+        var modRevision = reader.Varint();
+        reader.Varint();
+        reader.Varint();
+        return (modRevision, (int)reader.Varint());
+    }
+
+    public static int ValueLength(ReadOnlySpan<byte> stored)
+    {
+        var reader = new ByteReader(stored);
+        reader.Varint();
+        reader.Varint();
+        reader.Varint();
+        reader.Varint();
+        reader.Varint();
+        return reader.Rest.Length;
+    }
+
+    public static long ReadModRevision(ReadOnlySpan<byte> stored)
+    {
+        var reader = new ByteReader(stored);
+        reader.Varint();
+        return reader.Varint();
+    }
+
+    public static (long ModRevision, long Lease) ReadModRevisionAndLease(ReadOnlySpan<byte> stored)
+    {
+        var reader = new ByteReader(stored);
+        reader.Varint();
+        var modRevision = reader.Varint();
+        reader.Varint();
+        return (modRevision, reader.Varint());
+    }
+}

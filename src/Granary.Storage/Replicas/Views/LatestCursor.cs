@@ -1,0 +1,86 @@
+using System.Buffers;
+using Google.Protobuf;
+using Granary.Mvcc.Evaluation;
+using Granary.Mvcc.Keys;
+using Granary.Protos;
+using Granary.Storage.Binary;
+using Granary.Storage.Stores;
+
+namespace Granary.Storage.Replicas;
+
+/// <summary>Scans the keys that exist now for their versions at one revision: the current version, or one in its version chain.</summary>
+/// <param name="snapshot">The state of the store.</param>
+/// <param name="keys">The keys.</param>
+/// <param name="revision">The revision; long.MaxValue for the current revision of the snapshot.</param>
+/// <param name="deferred">The unfinished bulk deletions.</param>
+internal sealed class LatestCursor(IStoreSnapshot snapshot, KeyRange keys, long revision, IReadOnlyList<DeferredBulkDeletion> deferred)
+    : IKeyValueCursor
+{
+    private readonly IStoreCursor _cursor = snapshot.Scan(Family.Latest, keys.Start.Span, keys.ExclusiveEnd()?.ToByteArray());
+
+    // The version at the cursor, if it has been superseded. Its stored bytes are loaded on first use.
+    private readonly ByteWriter? _keyValue = revision == long.MaxValue ? null : new();
+    private PastVersion? _past;
+
+    public ReadOnlySpan<byte> Key => _cursor.Key;
+
+    public CursorMove MoveNext(ref int budget)
+    {
+        while (budget-- > 0)
+        {
+            var move = _cursor.TryMoveNext();
+            if (move != CursorMove.Pair)
+            {
+                return move;
+            }
+
+            if ((revision == long.MaxValue && deferred.Count == 0) || IsThere())
+            {
+                return CursorMove.Pair;
+            }
+        }
+
+        return CursorMove.Paused;
+    }
+
+    public long Lease => KeyValueCodec.ReadModRevisionAndLease(StoredKeyValue).Lease;
+
+    public KeyValue Read(bool withValue) => KeyValueCodec.Read(StoredKeyValue, ByteString.CopyFrom(_cursor.Key), withValue);
+
+    public int WriteTo(IBufferWriter<byte> target, bool withValue) => KeyValueWire.FromStored(_cursor.Key, StoredKeyValue, withValue).WriteTo(target);
+
+    public void Dispose() => _cursor.Dispose();
+
+    private ReadOnlySpan<byte> StoredKeyValue
+    {
+        get
+        {
+            if (_past is not { } past)
+            {
+                return LatestEntry.KeyValueOf(_cursor.Value);
+            }
+
+            if (_keyValue!.Written.IsEmpty)
+            {
+                PastVersions.Copy(snapshot, past, inHistory: [], _keyValue);
+            }
+
+            return _keyValue.Written;
+        }
+    }
+
+    private bool IsThere()
+    {
+        var latest = LatestEntry.Read(_cursor.Value);
+        var (modRevision, lease) = KeyValueCodec.ReadModRevisionAndLease(latest.Pair);
+        if (modRevision <= revision)
+        {
+            _past = null;
+            return !DeferredBulkDeletion.Hide(deferred, _cursor.Key, modRevision, lease, revision);
+        }
+
+        _keyValue!.Clear();
+        _past = VersionChainCodec.Find(latest.VersionChain, KeyValueCodec.ReadPlace(latest.Pair), revision);
+        return _past is not null;
+    }
+}
