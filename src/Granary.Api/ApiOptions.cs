@@ -10,8 +10,8 @@ internal sealed record ApiOptions
 
     public required IReadOnlyList<string> AdvertiseClientUrls { get; init; }
 
-    /// <summary>The timeout for a call to the leader; null if this server has its own log.</summary>
-    public required TimeSpan? WriteTimeout { get; init; }
+    /// <summary>The timeout for a call to the leader.</summary>
+    public required TimeSpan WriteTimeout { get; init; }
 
     /// <summary>The maximum size of a write request.</summary>
     public required int MaxRequestBytes { get; init; }
@@ -44,6 +44,6 @@ internal sealed record ApiOptions
     /// <summary>Whether spans include the keys of their requests.</summary>
     public bool TracesKeys { get; init; }
 
-    /// <summary>Whether the server is a member of a cluster, as opposed to a server with its own log.</summary>
-    public bool IsCluster => WriteTimeout is not null;
+    /// <summary>The clock of the timeouts. It is not the one in the service container, which an application's tests may freeze.</summary>
+    public TimeProvider Time { get; init; } = TimeProvider.System;
 }

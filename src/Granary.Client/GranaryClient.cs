@@ -21,7 +21,7 @@ public sealed class GranaryClient : IGranaryClient, IDisposable
 {
     private readonly ICalls _calls;
     private readonly TimeProvider _time;
-    private readonly TimeProvider _electionTimeout;
+    private readonly TimeProvider _leaseTime;
 
     /// <summary>Creates a gRPC client. It connects on the first call.</summary>
     /// <exception cref="ArgumentException">An option is missing or invalid. The message names it.</exception>
@@ -38,11 +38,11 @@ public sealed class GranaryClient : IGranaryClient, IDisposable
     }
 
     /// <summary>
-    /// Creates a client whose leases measure their TTLs with <paramref name="electionTimeout"/>, or with <paramref name="time"/> if that is
+    /// Creates a client whose leases measure their TTLs with <paramref name="leaseTime"/>, or with <paramref name="time"/> if that is
     /// null.
     /// </summary>
-    internal GranaryClient(ICalls calls, TimeProvider time, TimeProvider? electionTimeout = null) =>
-        (_calls, _time, _electionTimeout, Administration) = (calls, time, electionTimeout ?? time, new GranaryAdministration(calls));
+    internal GranaryClient(ICalls calls, TimeProvider time, TimeProvider? leaseTime = null) =>
+        (_calls, _time, _leaseTime, Administration) = (calls, time, leaseTime ?? time, new GranaryAdministration(calls));
 
     /// <inheritdoc/>
     public IGranaryAdministration Administration { get; }
@@ -114,7 +114,7 @@ public sealed class GranaryClient : IGranaryClient, IDisposable
     public async Task<GranaryLease> GrantLeaseAsync(TimeSpan timeToLive, CancellationToken cancellationToken = default)
     {
         var (id, granted, sentAt) = await Grant(timeToLive, cancellationToken).ConfigureAwait(false);
-        return new GranaryLease(_calls, _electionTimeout, id, granted, sentAt);
+        return new GranaryLease(_calls, _leaseTime, id, granted, sentAt);
     }
 
     /// <inheritdoc/>
@@ -184,11 +184,11 @@ public sealed class GranaryClient : IGranaryClient, IDisposable
 
         // The client chooses the ID, so the grant can be retried if its response is lost.
         var request = new LeaseGrantRequest { ID = Random.Shared.NextInt64(1, long.MaxValue), TTL = (long)Math.Ceiling(timeToLive.TotalSeconds) };
-        var sentAt = _electionTimeout.GetTimestamp();
+        var sentAt = _leaseTime.GetTimestamp();
         try
         {
             var granted = TimeSpan.FromSeconds((await _calls.Ask(UnaryMethods.LeaseGrant, request, cancellationToken).ConfigureAwait(false)).TTL);
-            if (_electionTimeout.GetElapsedTime(sentAt) < granted / 3)
+            if (_leaseTime.GetElapsedTime(sentAt) < granted / 3)
             {
                 return (request.ID, granted, sentAt);
             }
@@ -199,7 +199,7 @@ public sealed class GranaryClient : IGranaryClient, IDisposable
         }
 
         // The lease may have been granted at any time since the first attempt. A renewal establishes a known start for its TTL.
-        sentAt = _electionTimeout.GetTimestamp();
+        sentAt = _leaseTime.GetTimestamp();
         var renewed = await RenewLeaseAsync(request.ID, cancellationToken).ConfigureAwait(false) ?? throw new LeaseLostException(request.ID);
         return (request.ID, renewed, sentAt);
     }

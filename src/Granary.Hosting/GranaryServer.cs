@@ -81,7 +81,7 @@ internal sealed partial class GranaryServer : IAsyncDisposable
     private async Task RunPhases(CancellationToken cancellationToken)
     {
         var (options, logger) = (_context.Options, _context.Diagnostics.Logger);
-        StartupLog.Advisories(logger, options);
+        _context.Diagnostics.LogAdvisories(options);
         var peer = await _engine.ReservePeerEndpoint(cancellationToken);
         var gateway = GatewayPort.Reserve(options, peer);
 

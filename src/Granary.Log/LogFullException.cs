@@ -16,4 +16,7 @@ public sealed class LogFullException : Exception
             inner)
     {
     }
+
+    /// <summary>Whether another member's log is full, so that a leader change would not help.</summary>
+    public bool IsOfOtherMember { get; init; }
 }

@@ -1,4 +1,3 @@
-using System.Diagnostics;
 using System.Net.Sockets;
 using Orleans.Runtime;
 
@@ -6,10 +5,10 @@ namespace Granary.Replication.Postgres;
 
 /// <summary>Declares the silos of killed processes dead before a new silo joins.</summary>
 /// <remarks>
-/// A joining silo must reach every active one. Orleans recognizes only an earlier silo at its own address as dead, and takes many seconds to evict any
-/// other. That delays a start after members return with new addresses, or after a dump is restored. So a silo is declared dead here on two of three
-/// signs: it sends no heartbeat to the table while this process watches, it accepts no connection, and it has the joining member's name. An old
-/// heartbeat alone is no sign, because all are old after an outage of the database.
+/// Orleans recognizes only an earlier silo at its own address as dead, and takes many seconds to evict any other. So a silo is declared
+/// dead here on two of three signs: it sends no heartbeat to the table while this process watches, it accepts no connection, and it has the
+/// joining member's name. An old heartbeat alone is no sign, because all are old after an outage of the database. The silos of other
+/// members matter only to an application, which may call its grains as soon as it has started.
 /// </remarks>
 internal static class DeadSilos
 {
@@ -19,17 +18,18 @@ internal static class DeadSilos
     /// <param name="self">The joining silo.</param>
     /// <param name="heartbeatTimeout">How long a silo is watched for a heartbeat.</param>
     /// <param name="cancellationToken">A token that cancels the start.</param>
-    public static async Task Retire(PostgresMembershipTable table, ILocalSiloDetails self, TimeSpan heartbeatTimeout, CancellationToken cancellationToken)
+    public static async Task Retire(PostgresMembershipTable table, ILocalSiloDetails self, PostgresOptions options,
+        TimeSpan heartbeatTimeout, CancellationToken cancellationToken)
     {
-        var start = Stopwatch.GetTimestamp();
+        var start = options.Clock.GetTimestamp();
         var probes = new Dictionary<SiloAddress, Task<bool>>();
         while (true)
         {
-            var watched = Stopwatch.GetElapsedTime(start);
+            var watched = options.Clock.GetElapsedTime(start);
             var data = await table.ReadAll();
-            var watchStart = DateTime.UtcNow - Stopwatch.GetElapsedTime(start);
+            var watchStart = DateTime.UtcNow - options.Clock.GetElapsedTime(start);
             var isSettled = true;
-            foreach (var (entry, etag) in data.Members.Where(row => row.Item1.IAmAliveTime < watchStart && IsObstacle(row.Item1, self)))
+            foreach (var (entry, etag) in data.Members.Where(row => row.Item1.IAmAliveTime < watchStart && IsObstacle(row.Item1)))
             {
                 // A healthy silo sends its next heartbeat before it would be probed.
                 var isNamesake = entry.SiloName == self.Name;
@@ -56,12 +56,14 @@ internal static class DeadSilos
                 return;
             }
 
-            await Task.Delay(PollInterval, cancellationToken);
+            await Task.Delay(PollInterval, options.Clock, cancellationToken);
         }
-    }
 
-    private static bool IsObstacle(MembershipEntry entry, ILocalSiloDetails self) => !entry.SiloAddress.Endpoint.Equals(self.SiloAddress.Endpoint)
-        && (entry.Status == SiloStatus.Active || (entry.Status != SiloStatus.Dead && entry.SiloName == self.Name));
+        bool IsObstacle(MembershipEntry entry) => !entry.SiloAddress.Endpoint.Equals(self.SiloAddress.Endpoint)
+            && (entry.SiloName == self.Name
+                ? entry.Status != SiloStatus.Dead
+                : entry.Status == SiloStatus.Active && options.FailsOverGrains);
+    }
 
     private static async Task<bool> AcceptsConnection(SiloAddress silo, TimeSpan timeout)
     {

@@ -60,8 +60,9 @@ internal static class PostgresMembers
     public static RegisteredMember Remove(PostgresSession session, PostgresDatabase database, ulong id) =>
         Change(session, database, members =>
         {
-            Find(members, id);
+            var removed = Find(members, id);
             EtcdException.ThrowIf(members.Any(member => member.Id != id && member is { IsLearner: false, Name: not "" }) ? null : EtcdError.NotEnoughStartedMembers);
+            PostgresMembershipTable.Retire(session, database, removed.Silo);
             return session.Sql($"DELETE FROM {database.Members} WHERE id = $1 RETURNING {Columns}", (long)id);
         });
 

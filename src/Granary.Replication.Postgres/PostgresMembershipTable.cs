@@ -1,4 +1,3 @@
-using System.Diagnostics;
 using System.Globalization;
 using System.Text.Json;
 using System.Text.Json.Serialization;
@@ -19,14 +18,20 @@ internal sealed partial class PostgresMembershipTable : IMembershipTable
     private static readonly TimeSpan TimeoutWhileStopping = TimeSpan.FromSeconds(2);
 
     private readonly PostgresDatabase _database;
+    private readonly PostgresOptions _engine;
+    private readonly TaskCompletionSource _application;
     private readonly ILocalSiloDetails _silo;
     private readonly ClusterMembershipOptions _options;
     private readonly CancellationToken _stopping;
     private volatile bool _hasFailedWhileStopping;
 
-    public PostgresMembershipTable(PostgresDatabase database, ILocalSiloDetails silo, IOptions<ClusterMembershipOptions> options, IHostApplicationLifetime lifetime)
+    /// <param name="application">Completed when the table has a silo that may host an application.</param>
+    public PostgresMembershipTable(
+        PostgresDatabase database, PostgresOptions engine, TaskCompletionSource application, ILocalSiloDetails silo,
+        IOptions<ClusterMembershipOptions> options, IHostApplicationLifetime lifetime)
     {
         (_database, _silo, _options, _stopping) = (database, silo, options.Value, lifetime.ApplicationStopping);
+        (_engine, _application) = (engine, application);
 
         // Orleans retries each status update of a stopping silo for as long as it would retry a join, and ignores the host's shutdown timeout.
         _stopping.Register(() => _options.MaxJoinAttemptTime = RetryTimeWhileStopping);
@@ -37,17 +42,19 @@ internal sealed partial class PostgresMembershipTable : IMembershipTable
     public async Task InitializeMembershipTableAsync(bool tryInitTableVersion, CancellationToken cancellationToken)
     {
         // Orleans retries every other call of a joining silo, but not this one.
-        var start = Stopwatch.GetTimestamp();
+        var start = _engine.Clock.GetTimestamp();
         while (true)
         {
             try
             {
-                await DeadSilos.Retire(this, _silo, _options.IAmAliveTablePublishTimeout * _options.NumMissedTableIAmAliveLimit, cancellationToken);
+                var heartbeatTimeout = _options.IAmAliveTablePublishTimeout * _options.NumMissedTableIAmAliveLimit;
+                await DeadSilos.Retire(this, _silo, _engine, heartbeatTimeout, cancellationToken);
                 return;
             }
-            catch (Exception exception) when (PostgresErrors.IsTransient(exception) && Stopwatch.GetElapsedTime(start) < _options.MaxJoinAttemptTime)
+            catch (Exception exception)
+                when (PostgresErrors.IsTransient(exception) && _engine.Clock.GetElapsedTime(start) < _options.MaxJoinAttemptTime)
             {
-                await Task.Delay(_options.IAmAliveTablePublishTimeout, cancellationToken);
+                await Task.Delay(_options.IAmAliveTablePublishTimeout, _engine.Clock, cancellationToken);
             }
         }
     }
@@ -87,6 +94,16 @@ internal sealed partial class PostgresMembershipTable : IMembershipTable
             // The next heartbeat retries, and the log's own connections report the outage.
         }
     }
+
+    /// <summary>Declares a silo dead, within the caller's transaction.</summary>
+    public static void Retire(PostgresSession session, PostgresDatabase database, string address) => session.Sql(
+        $"""
+        WITH next AS (UPDATE {database.SiloTable} SET version = version + 1 RETURNING version)
+        UPDATE {database.Silos}
+        SET version = next.version, entry = (entry::jsonb || jsonb_build_object('{nameof(Row.Status)}', {(int)SiloStatus.Dead}))::text
+        FROM next WHERE address = $1
+        """,
+        address).Execute();
 
     private Task<bool> Write(TableVersion version, string sql, object[] values) => Run(session =>
     {
@@ -150,7 +167,7 @@ internal sealed partial class PostgresMembershipTable : IMembershipTable
         return new MembershipTableData(rows, version);
     }
 
-    private static string Encode(MembershipEntry entry) => JsonSerializer.Serialize(new Row(
+    private string Encode(MembershipEntry entry) => JsonSerializer.Serialize(new Row(
         entry.SiloAddress.ToParsableString(),
         entry.Status,
         entry.HostName,
@@ -158,11 +175,17 @@ internal sealed partial class PostgresMembershipTable : IMembershipTable
         entry.RoleName,
         entry.ProxyPort,
         entry.StartTime,
-        entry.SuspectTimes?.Select(static suspect => new Suspicion(suspect.Item1.ToParsableString(), suspect.Item2)).ToList() ?? []), RowJson.Default.Row);
+        entry.SuspectTimes?.Select(static suspect => new Suspicion(suspect.Item1.ToParsableString(), suspect.Item2)).ToList() ?? [],
+        HostsOnlyStore: !_engine.FailsOverGrains), RowJson.Default.Row);
 
-    private static MembershipEntry Decode(string text)
+    private MembershipEntry Decode(string text)
     {
         var row = JsonSerializer.Deserialize(text, RowJson.Default.Row)!;
+        if (row is { HostsOnlyStore: false, Status: not SiloStatus.Dead })
+        {
+            _application.TrySetResult();
+        }
+
         return new MembershipEntry
         {
             SiloAddress = SiloAddress.FromParsableString(row.Address),
@@ -177,7 +200,8 @@ internal sealed partial class PostgresMembershipTable : IMembershipTable
     }
 
     private sealed record Row(
-        string Address, SiloStatus Status, string? HostName, string? SiloName, string? RoleName, int ProxyPort, DateTime StartTime, List<Suspicion> Suspicions);
+        string Address, SiloStatus Status, string? HostName, string? SiloName, string? RoleName, int ProxyPort, DateTime StartTime,
+        List<Suspicion> Suspicions, bool HostsOnlyStore);
 
     private sealed record Suspicion(string By, DateTime At);
 

@@ -17,4 +17,10 @@ public sealed record PostgresOptions
 
     /// <summary>The durability settings of the database that the operator allows to be off.</summary>
     public DurabilityChecks WaivedChecks { get; init; }
+
+    /// <summary>Whether this member may host an application's grains, and so declares unreachable silos dead.</summary>
+    public bool FailsOverGrains { get; init; }
+
+    /// <summary>The clock for the waits of a joining silo.</summary>
+    public TimeProvider Clock { get; init; } = TimeProvider.System;
 }

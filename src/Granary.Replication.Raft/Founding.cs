@@ -25,10 +25,12 @@ public static partial class Founding
     public static Task Found(RaftEngineOptions options, IStore store) => Found(options, options.InitialCluster.StateOf(ReplicaCopy.Fingerprint(store)));
 
     /// <summary>Makes a single server's store, which must be flushed, that of the only voter of a cluster. The cluster keeps the server's IDs.</summary>
-    public static Task Grow(RaftEngineOptions options, ReplicaState replica)
+    /// <param name="siloClusterName">The Orleans cluster ID of the server's silo, if that keeps running.</param>
+    public static Task Grow(RaftEngineOptions options, ReplicaState replica, string siloClusterName = "")
     {
         var identity = NewIdentity(options, replica.MemberId, new ClusterState { ClusterId = replica.ClusterId, Sequence = 1, HasOrigin = true, Version = ClusterVersion.First });
         identity.Cluster.Members.Add(new MemberRow { Id = replica.MemberId, Name = options.Name, PeerUrls = { replica.PeerUrls ?? options.PeerUrls }, DirectoryId = identity.DirectoryId });
+        identity.Cluster.SiloClusterName = siloClusterName;
         if (options.Directory.ReadAddedMember() is { } added)
         {
             identity.Cluster.Members.Add(added);

@@ -101,7 +101,8 @@ public sealed class RaftEngine : IClusterEngine, IReplicaSource
 
     public void Observe(IMeterFactory meters) => RaftMetrics.Observe(_member, meters);
 
-    public Task<string> ReadClusterName() => Task.FromResult($"raft-{ClusterId:x}");
+    public Task<string> ReadClusterName() =>
+        Task.FromResult(_member.Identity.Cluster.SiloClusterName is { Length: > 0 } kept ? kept : $"raft-{ClusterId:x}");
 
     public async Task<IReadOnlyList<string>> ReadSiloAddresses(CancellationToken cancellationToken)
     {
@@ -111,7 +112,6 @@ public sealed class RaftEngine : IClusterEngine, IReplicaSource
         return [.. state.Silos.Select(static silo => silo.Address), .. state.Members.Select(static row => row.Silo)];
     }
 
-    /// <summary>Completes when any member may host an application's grains or clients, which may never happen.</summary>
     public async Task WaitForApplication()
     {
         var view = _member.View;

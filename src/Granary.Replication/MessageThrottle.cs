@@ -1,14 +1,12 @@
-using System.Diagnostics;
-
 namespace Granary.Replication;
 
 /// <summary>Limits a log message that clients or load can trigger at any rate to ten per second. It is thread-safe.</summary>
-public sealed class MessageThrottle
+public sealed class MessageThrottle(TimeProvider time)
 {
     private const int MessagesPerSecond = 10;
 
     private readonly Lock _gate = new();
-    private long _secondStart = Stopwatch.GetTimestamp();
+    private long _secondStart = time.GetTimestamp();
     private int _written;
     private long _suppressed;
 
@@ -18,9 +16,9 @@ public sealed class MessageThrottle
     {
         lock (_gate)
         {
-            if (Stopwatch.GetElapsedTime(_secondStart) >= TimeSpan.FromSeconds(1))
+            if (time.GetElapsedTime(_secondStart) >= TimeSpan.FromSeconds(1))
             {
-                (_secondStart, _written) = (Stopwatch.GetTimestamp(), 0);
+                (_secondStart, _written) = (time.GetTimestamp(), 0);
             }
 
             if (_written == MessagesPerSecond)

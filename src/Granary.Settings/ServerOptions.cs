@@ -189,7 +189,7 @@ internal sealed record ServerOptions
         Name = Name,
         AdvertisedPeerUrls = AdvertisedPeerUrls,
         AdvertiseClientUrls = AdvertiseClientUrls,
-        WriteTimeout = IsCluster ? Times.RequestTimeout : null,
+        WriteTimeout = Times.RequestTimeout,
         MaxRequestBytes = MaxRequestBytes,
         MaxTxnOps = MaxTxnOps,
         QuotaBackendBytes = QuotaBackendBytes,

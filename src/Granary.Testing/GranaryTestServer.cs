@@ -22,12 +22,11 @@ public sealed class GranaryTestServer : IAsyncDisposable
 
     private readonly GranaryHost _host;
 
-    private GranaryTestServer(GranaryHost host, TimeProvider? electionTimeout)
+    private GranaryTestServer(GranaryHost host, TimeProvider? leaseTime)
     {
         _host = host;
         Endpoint = host.ClientUrls[0];
-        Client = new GranaryClient(new GrpcCalls(new GranaryClientOptions { Endpoints = { Endpoint } }, TimeProvider.System),
-            TimeProvider.System, electionTimeout);
+        Client = new GranaryClient(new GrpcCalls(new GranaryClientOptions { Endpoints = { Endpoint } }, TimeProvider.System), TimeProvider.System, leaseTime);
     }
 
     /// <summary>The URL for any etcd client and for HTTP requests, such as <c>http://127.0.0.1:41213</c>. It is also a connection string.</summary>

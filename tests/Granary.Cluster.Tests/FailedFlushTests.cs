@@ -31,14 +31,18 @@ public sealed class FailedFlushTests : GroupTest
     }
 
     [Fact]
-    public async Task A_single_server_rejects_a_member_that_it_cannot_record()
+    public async Task A_single_server_that_cannot_create_its_Raft_directory_exits_and_keeps_its_data()
     {
         var server = Own(new RaftGroup(Product.Granary)).Prepare(1)[0];
-        server.Launcher = await FailingFlush.Launcher(Path.Combine(server.DataDirectory, "raft.added.new"), Stop);
+        server.Launcher = await FailingFlush.Launcher(Path.Combine(server.DataDirectory, "raft.new", "identity.new"), Stop);
         await server.StartAgain(Stop);
+        await Write(server, "a", "1");
         var run = await Tool.Etcdctl(server, Stop, "member", "add", "b", $"--peer-urls=http://127.0.0.1:{LoopbackPorts.Take()}");
         Assert.Contains("Input/output error", run.All, StringComparison.Ordinal);
+        Assert.Equal(CannotWrite, await server.Ended("the failed flush", Stop));
+        await server.StartAgain(Stop);
         Assert.Single(await MembersOf(server));
+        Assert.Equal("1", await Read(server, "a"));
     }
 
     [Fact]

@@ -27,9 +27,9 @@ public sealed class AdvertisedNameWatchTests
             Resolve = _ => Task.FromResult<IPAddress[]>([IPAddress.Parse($"127.0.0.{pending.Dequeue()}")]),
         };
 
-        await watch.StartingAsync(TestContext.Current.CancellationToken);
+        await watch.StartAsync(TestContext.Current.CancellationToken);
         time.Advance(answers.Length * TimeSpan.FromSeconds(5));
-        await watch.StoppingAsync(TestContext.Current.CancellationToken);
+        await watch.StopAsync(TestContext.Current.CancellationToken);
 
         Assert.Empty(pending);
         Assert.Equal(restarts, restart.IsRequested);

@@ -18,14 +18,17 @@ public sealed class DependencyTests
         ["Replication"] = ["Storage", "Log"],
         ["Replication.Postgres"] = ["Replication"],
         ["Replication.Raft"] = ["Replication"],
-        ["Backup"] = ["Replication"],
+        ["Snapshots"] = ["Storage"],
+        ["Backup"] = ["Replication", "Snapshots"],
         ["Streams"] = ["Storage"],
         ["Grains.Abstractions"] = ["Mvcc"],
         ["Grains"] = ["Grains.Abstractions", "Replication", "Streams"],
         ["Api"] = ["Grains", "Backup"],
         ["Gateway"] = ["Api"],
         ["Console"] = ["Gateway", "Client"],
-        ["Hosting"] = ["Console", "Orleans.Client", "Replication.Postgres", "Replication.Raft"],
+        ["Settings"] = ["Api", "Replication.Postgres", "Replication.Raft"],
+        ["Security"] = ["Settings", "Client"],
+        ["Hosting"] = ["Console", "Orleans.Client", "Security"],
         ["Server"] = ["Hosting"],
         ["Testing"] = ["Server"],
         ["Orleans.Client"] = ["Client"],
@@ -57,9 +60,11 @@ public sealed class DependencyTests
     // Packages flow through project references, so only the compiled assemblies show which of them a project uses.
     [Theory]
     [InlineData("Npgsql", "Granary.Replication.Postgres")]
+    [InlineData("YamlDotNet", "Granary.Settings")]
+    [InlineData("Microsoft.IdentityModel", "Granary.Security")]
     [InlineData("AWSSDK", "Granary.Backup")]
     [InlineData("DotNext", "Granary.Replication.Raft")]
-    [InlineData("Microsoft.AspNetCore", "Granary.Console", "Granary.Gateway", "Granary.Hosting", "granary")]
+    [InlineData("Microsoft.AspNetCore", "Granary.Console", "Granary.Gateway", "Granary.Hosting", "Granary.Settings", "granary")]
     [InlineData("Grpc.AspNetCore", "Granary.Hosting")]
     [InlineData("System.CommandLine", "granary")]
     [InlineData("Spectre.Console", "granary")]
@@ -76,7 +81,7 @@ public sealed class DependencyTests
         Assert.Empty(users.Except(layers));
     }
 
-    // The settings select an engine, and a witness consists of the Raft engine alone.
+    // A witness consists of the Raft engine alone.
     [Fact]
     public void The_host_names_an_engine_only_in_its_modules()
     {
@@ -85,7 +90,7 @@ public sealed class DependencyTests
         var folders = Directory.GetFiles(hosting, "*.cs", SearchOption.AllDirectories)
             .Where(file => names.Any(File.ReadAllText(file).Contains))
             .Select(file => Path.GetRelativePath(hosting, file).Split(Path.DirectorySeparatorChar)[0]);
-        Assert.Equal(["Configuration", "Engines", "Witnesses"], folders.Distinct().Order());
+        Assert.Equal(["Engines", "Witnesses"], folders.Distinct().Order());
     }
 
     private static string NameOf(string project) => Path.GetFileNameWithoutExtension(project)["Granary.".Length..];

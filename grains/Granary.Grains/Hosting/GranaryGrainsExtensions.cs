@@ -55,7 +55,7 @@ public static class GranaryGrainsExtensions
         services.AddSingleton<RangeWriters>();
         services.AddSingleton<KeyReads>();
         services.AddSingleton<ReplicaMaintenance>();
-        services.AddSingleton<GrainHomes>();
+        services.AddSingleton<GrainHomes>().AddSingleton<OtherReplicas>();
         services.AddPlacementDirector<LeaderPlacementStrategy, LeaderPlacementDirector>();
         services.AddPlacementDirector<SiloPlacementStrategy, SiloPlacementDirector>();
         silo.AddGrainDirectory(HomeDirectory.OfTerms, static (provider, _) => new HomeDirectory(provider.GetRequiredService<GrainHomes>().OfTerm));
@@ -70,7 +70,8 @@ public static class GranaryGrainsExtensions
 
     /// <summary>Adds the replica and the log of a server that is not part of a cluster. The caller has opened them, and closes them.</summary>
     public static IServiceCollection AddGranaryStorage(this IServiceCollection services, Replica replica, ICommitLog log) =>
-        services.AddSingleton(replica).AddSingleton(log).AddSingleton<ILeadership>(new SoleLeadership(replica, log));
+        services.AddSingleton(replica).AddSingleton(log).AddSingleton<SoleLeadership>()
+            .AddSingleton<ILeadership>(static provider => provider.GetRequiredService<SoleLeadership>());
 
     /// <summary>Adds the replica, the roles and the engine of a cluster member. The caller has opened them, and closes them.</summary>
     public static IServiceCollection AddGranaryStorage(this IServiceCollection services, Replica replica, RoleLoop roles, IClusterEngine engine)
@@ -82,7 +83,6 @@ public static class GranaryGrainsExtensions
             services.AddSingleton(relay).AddHostedService<ReplicationWorker>();
         }
 
-        services.AddSingleton<OtherReplicas>();
         services.AddSingleton<ReplicaComparison>();
         services.AddHostedService<CorruptionCheck>();
         services.AddHostedService<FullDiskTransfer>();

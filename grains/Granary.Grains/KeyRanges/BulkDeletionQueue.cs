@@ -6,7 +6,7 @@ using Granary.Storage.Replicas;
 namespace Granary.Grains.KeyRanges;
 
 /// <summary>
-/// The large deletions of one range: queued, being evaluated in the background, or evaluated and waiting to be committed. Only the range's
+/// The bulk deletions of one range: queued, being evaluated in the background, or evaluated and waiting to be committed. Only the range's
 /// grain uses it, on its scheduler.
 /// </summary>
 /// <param name="replica">The replica on which deletions are evaluated.</param>
@@ -24,7 +24,7 @@ internal sealed class BulkDeletionQueue(Replica replica, int listedDeletions, Ac
     private readonly List<BulkDeletionWrite> _evaluating = [];
     private readonly Queue<BulkDeletionWrite> _evaluated = new();
 
-    // Completes when the replica can accept another large deletion.
+    // Completes when the replica can accept another bulk deletion.
     private Task _space = Task.CompletedTask;
 
     // Once set, new deletions fail with it.

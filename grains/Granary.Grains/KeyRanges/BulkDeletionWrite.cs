@@ -9,7 +9,7 @@ namespace Granary.Grains.KeyRanges;
 /// <summary>A deletion of many keys that is evaluated on a snapshot, concurrently with the batches of its range.</summary>
 /// <remarks>
 /// <para>
-/// Finding the keys of a large deletion can take long, and would block every other write of the range if it ran in a batch. So it is
+/// Finding the keys of a bulk deletion can take long, and would block every other write of the range if it ran in a batch. So it is
 /// evaluated optimistically on a separate thread, and committed between two batches. To clients it is still one atomic commit at one
 /// revision.
 /// </para>

@@ -1,4 +1,3 @@
-using System.Diagnostics;
 using Google.Protobuf;
 using Granary.Mvcc.Auth;
 using Granary.Mvcc.Errors;
@@ -42,7 +41,7 @@ internal sealed class CrossRangeWrites
     /// <summary>Executes a write. Returns null, and writes nothing, if the budget has no memory for its response.</summary>
     public async Task<IMessage?> Execute(IMessage request, Caller caller, ResponseReservation? reservation, CancellationToken cancellationToken)
     {
-        var start = Stopwatch.GetTimestamp();
+        var start = _options.Time.GetTimestamp();
         for (var reroutes = 0; reroutes < MaxReroutes;)
         {
             using var write = new PendingWrite(request, caller, request.CalculateSize(), _grain, _metrics, cancellationToken, reservation);
@@ -65,8 +64,8 @@ internal sealed class CrossRangeWrites
             }
             catch (UsagePendingException pending)
             {
-                EtcdException.ThrowIf(Stopwatch.GetElapsedTime(start) > _options.MaxUsageWait ? pending.Error : null);
-                await Task.Delay(UsageRetryInterval, cancellationToken);
+                EtcdException.ThrowIf(_options.Time.GetElapsedTime(start) > _options.MaxUsageWait ? pending.Error : null);
+                await Task.Delay(UsageRetryInterval, _options.Time, cancellationToken);
             }
         }
 

@@ -48,4 +48,7 @@ public sealed record KeyRangeOptions
 
     /// <summary>Pause between two steps of a compaction.</summary>
     public TimeSpan CompactionSleepInterval { get; init; } = TimeSpan.FromMilliseconds(10);
+
+    /// <summary>The clock of the timeouts. It is not the one in the service container, which an application's tests may freeze.</summary>
+    public TimeProvider Time { get; init; } = TimeProvider.System;
 }

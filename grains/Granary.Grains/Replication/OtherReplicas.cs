@@ -24,4 +24,16 @@ public sealed class OtherReplicas(IGrainFactory grains)
             return default;
         }
     }
+
+    /// <summary>Whether a silo responds in time.</summary>
+    /// <exception cref="OperationCanceledException">The token was canceled. No other failure is thrown.</exception>
+    public async Task<bool> Responds(string silo, TimeSpan timeout, CancellationToken cancellationToken)
+    {
+        // The call is not canceled, because Orleans would queue each cancellation for as long as the member is down.
+        var probe = Ask(
+            silo, static async (replica, _) => await replica.AppliedIndex(CancellationToken.None) >= 0, timeout, cancellationToken);
+        await ((Task)probe).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        cancellationToken.ThrowIfCancellationRequested();
+        return probe.IsCompletedSuccessfully && await probe;
+    }
 }

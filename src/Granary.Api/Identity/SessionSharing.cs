@@ -8,7 +8,7 @@ namespace Granary.Api.Identity;
 /// Sends each simple token to the other members before its user receives it, so that it is valid on all of them. A member that is unreachable or
 /// joins later rejects the token, and the client then logs in again.
 /// </summary>
-internal sealed class SessionSharing(IGrainFactory grains, ISiloStatusOracle silos, ILocalSiloDetails silo, ApiOptions options)
+internal sealed class SessionSharing(IGrainFactory grains, ISiloStatusOracle silos, ILocalSiloDetails silo)
 {
     // The silo of a member that is down stays active. After this many failures in a row, logins do not wait for it until it responds.
     private const int MaxFailures = 3;
@@ -19,13 +19,14 @@ internal sealed class SessionSharing(IGrainFactory grains, ISiloStatusOracle sil
 
     public async Task Share(Session session)
     {
-        if (!options.IsCluster)
+        var active = silos.GetApproximateSiloStatuses(onlyActive: true).Keys;
+        foreach (var retired in _failures.Keys.Except(active))
         {
-            return;
+            _failures.TryRemove(retired, out _);
         }
 
         var awaited = new List<Task>();
-        foreach (var other in silos.GetApproximateSiloStatuses(onlyActive: true).Keys.Where(other => !other.Equals(silo.SiloAddress)))
+        foreach (var other in active.Where(other => !other.Equals(silo.SiloAddress)))
         {
             // A call ends within its timeout, and cannot fail.
             var sending = Send(other, session);

@@ -21,6 +21,8 @@ internal sealed class ClusterMembers(Replica replica, RoleLoop roles, IMemberReg
 
     public IEnumerable<string> Warnings => registry.Warnings;
 
+    public IReadOnlyList<RegisteredMember> LastKnown => directory.LastKnown;
+
     public async Task<IReadOnlyList<Member>> List(bool mustBeCurrent)
     {
         if (mustBeCurrent)

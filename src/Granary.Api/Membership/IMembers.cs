@@ -1,16 +1,20 @@
 using Granary.Mvcc.Auth;
 using Granary.Protos;
+using Granary.Replication.Engines;
 
 namespace Granary.Api.Membership;
 
 /// <summary>The membership operations of the API. Every method throws <see cref="Mvcc.Errors.EtcdException"/> with etcd's error.</summary>
 internal interface IMembers
 {
-    /// <summary>The <see cref="Replication.Engines.ClusterVersion"/>.</summary>
+    /// <summary>The <see cref="ClusterVersion"/>.</summary>
     int Version { get; }
 
-    /// <inheritdoc cref="Replication.Engines.IMemberRegistry.Warnings"/>
-    IEnumerable<string> Warnings => [];
+    /// <inheritdoc cref="IMemberRegistry.Warnings"/>
+    IEnumerable<string> Warnings { get; }
+
+    /// <summary>The members as of about a second ago; empty for a single server.</summary>
+    IReadOnlyList<RegisteredMember> LastKnown { get; }
 
     /// <param name="mustBeCurrent">False if the last known list is acceptable while the registry is unavailable or slow.</param>
     Task<IReadOnlyList<Member>> List(bool mustBeCurrent);

@@ -1,3 +1,4 @@
+using Granary.Api.Calls;
 using Granary.Api.Routing;
 using Granary.Mvcc;
 using Granary.Mvcc.Auth;
@@ -6,49 +7,66 @@ using Granary.Protos;
 using Granary.Replication.Commits;
 using Granary.Replication.Engines;
 using Granary.Storage.Replicas;
+using Grpc.Core;
 
 namespace Granary.Api.Membership;
 
 /// <summary>The membership of a server with its own log. It cannot be removed, and it becomes a member of a Raft cluster when another member is added.</summary>
-internal sealed class SoleMember(Replica replica, ICommitLog log, LocalMember member, IClusterGrowth growth, IBoundPorts ports, ApiOptions options) : IMembers
+/// <param name="growth">Null if the server has no data directory, and so cannot grow.</param>
+internal sealed class SoleMember(
+    Replica replica, ICommitLog log, LocalMember member, IBoundPorts ports, ApiOptions options, IClusterGrowth? growth = null) : IMembers
 {
-    private readonly Lock _gate = new();
-    private volatile Member? _added;
+    public int Version => Cluster?.Version ?? ClusterVersion.Supported;
 
-    public int Version => ClusterVersion.Supported;
+    public IEnumerable<string> Warnings => Cluster?.Warnings ?? [];
+
+    public IReadOnlyList<RegisteredMember> LastKnown => Cluster?.LastKnown ?? [];
+
+    private IMembers? Cluster => growth?.Members;
 
     private IReadOnlyList<string> PeerUrls => replica.State.PeerUrls ?? options.AdvertisedPeerUrls;
 
-    public Task<IReadOnlyList<Member>> List(bool mustBeCurrent)
+    private Member Self => new()
     {
-        var self = new Member { ID = member.Id, Name = options.Name, PeerURLs = { PeerUrls }, ClientURLs = { options.AdvertiseClientUrls.Select(ports.WithBoundPort) } };
-        return Task.FromResult<IReadOnlyList<Member>>(_added is { } added ? [.. new[] { self, added }.OrderBy(static one => one.ID)] : [self]);
-    }
+        ID = member.Id,
+        Name = options.Name,
+        PeerURLs = { PeerUrls },
+        ClientURLs = { options.AdvertiseClientUrls.Select(ports.WithBoundPort) },
+    };
 
-    public Task<IReadOnlyList<(ulong Id, long Index)>> AppliedIndexes(CancellationToken cancellationToken) =>
-        Task.FromResult<IReadOnlyList<(ulong, long)>>([(member.Id, replica.State.AppliedIndex)]);
+    public Task<IReadOnlyList<Member>> List(bool mustBeCurrent) =>
+        Cluster?.List(mustBeCurrent) ?? Task.FromResult<IReadOnlyList<Member>>([Self]);
 
-    public Task<Member> Add(IReadOnlyList<string> peerUrls, bool isLearner)
+    public async Task<IReadOnlyList<(ulong Id, long Index)>> AppliedIndexes(CancellationToken cancellationToken) =>
+        Cluster is { } cluster ? await cluster.AppliedIndexes(cancellationToken) : [(member.Id, replica.State.AppliedIndex)];
+
+    public async Task<Member> Add(IReadOnlyList<string> peerUrls, bool isLearner)
     {
-        lock (_gate)
+        if (Cluster is not { } cluster)
         {
+            // A request that the cluster would reject must not change the engine.
             EtcdException.ThrowIf(UrlComparer.Overlap(peerUrls, PeerUrls) ? EtcdError.PeerUrlExists : null);
             EtcdException.ThrowIf(isLearner && options.MaxLearners == 0 ? EtcdError.TooManyLearners : null);
-            EtcdException.ThrowIf(_added is null ? null : EtcdError.Stopped);
-            var added = new RegisteredMember(RandomId.New(), "", [.. peerUrls], [], "", "", isLearner);
-            growth.Grow(added);
-            return Task.FromResult(_added = new Member { ID = added.Id, PeerURLs = { peerUrls }, IsLearner = isLearner });
+            cluster = await (growth?.Grow() ?? throw CallErrors.Of(
+                StatusCode.Unimplemented,
+                "etcdserver: this server cannot take further members while it runs: start it with --engine=raft"));
         }
+
+        return await cluster.Add(peerUrls, isLearner);
     }
 
     public Task SetPeerUrls(ulong id, IReadOnlyList<string> peerUrls, Caller caller) =>
-        id == member.Id ? log.Administer(new PeerUrlsRecord([.. peerUrls]), caller) : throw new EtcdException(EtcdError.MemberNotFound);
+        Cluster is { } cluster ? cluster.SetPeerUrls(id, peerUrls, caller)
+        : id == member.Id ? log.Administer(new PeerUrlsRecord([.. peerUrls]), caller)
+        : throw new EtcdException(EtcdError.MemberNotFound);
 
-    public Task Promote(ulong id, CancellationToken cancellationToken) => throw ErrorFor(id, EtcdError.MemberNotLearner);
+    public Task Promote(ulong id, CancellationToken cancellationToken) =>
+        Cluster?.Promote(id, cancellationToken) ?? throw ErrorFor(id, EtcdError.MemberNotLearner);
 
-    public Task Remove(ulong id) => throw ErrorFor(id, EtcdError.NotEnoughStartedMembers);
+    public Task Remove(ulong id) => Cluster?.Remove(id) ?? throw ErrorFor(id, EtcdError.NotEnoughStartedMembers);
 
-    public Task TransferLeadership(ulong id, CancellationToken cancellationToken) => throw new EtcdException(EtcdError.BadLeaderTransferee);
+    public Task TransferLeadership(ulong id, CancellationToken cancellationToken) =>
+        Cluster?.TransferLeadership(id, cancellationToken) ?? throw new EtcdException(EtcdError.BadLeaderTransferee);
 
-    private EtcdException ErrorFor(ulong id, EtcdError ifSelf) => new(id == member.Id ? ifSelf : id == _added?.ID ? EtcdError.Stopped : EtcdError.MemberNotFound);
+    private EtcdException ErrorFor(ulong id, EtcdError ifSelf) => new(id == member.Id ? ifSelf : EtcdError.MemberNotFound);
 }

@@ -7,7 +7,7 @@ namespace Granary.Api.Metrics;
 /// <summary>Logs unary calls that exceed --warning-unary-request-duration, and ranges that exceed --warning-apply-duration, as etcd does.</summary>
 internal sealed partial class SlowRequests(ApiOptions options, ILogger<SlowRequests> logger)
 {
-    private readonly MessageThrottle _throttle = new();
+    private readonly MessageThrottle _throttle = new(TimeProvider.System);
     private readonly TimeSpan _lowerThreshold = TimeSpan.FromTicks(Math.Min(options.WarningApplyDuration.Ticks, options.WarningUnaryRequestDuration.Ticks));
 
     public void Check(RpcMethodMetrics method, TimeSpan duration, StatusCode code, CallContext call)

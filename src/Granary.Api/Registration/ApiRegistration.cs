@@ -15,7 +15,10 @@ namespace Granary.Api.Registration;
 /// <summary>Registers the request pipeline and the services behind it.</summary>
 internal static class ApiRegistration
 {
-    /// <summary>The host also registers the storage, the grains, the backup, <see cref="ITokens"/>, a single server's <see cref="IClusterGrowth"/> and <see cref="IBoundPorts"/> and, if it is enabled, the <see cref="AuditLog"/>.</summary>
+    /// <summary>
+    /// The host also registers the storage, the grains, the backup, <see cref="ITokens"/>, <see cref="IMembers"/> and, if it is enabled,
+    /// the <see cref="AuditLog"/>.
+    /// </summary>
     public static void AddGranaryApi(this IServiceCollection services, ApiOptions options)
     {
         services.AddSingleton(options);
@@ -61,6 +64,5 @@ internal static class ApiRegistration
         services.AddSingleton<ClusterLoads>();
         services.AddSingleton<KeyspaceAdminService>();
         services.AddSingleton<BackupAdminService>();
-        _ = options.IsCluster ? services.AddSingleton<IMembers, ClusterMembers>() : services.AddSingleton<IMembers, SoleMember>();
     }
 }

@@ -1,4 +1,3 @@
-using System.Diagnostics;
 using Granary.Grains.KeyRanges;
 using Granary.Grains.Tracing;
 using Granary.Mvcc.Errors;
@@ -17,7 +16,7 @@ internal sealed class LeaderCalls(ILeadership leadership, ICommitLog log, ReadBa
 {
     private static readonly TimeSpan RetryInterval = TimeSpan.FromMilliseconds(20);
 
-    private readonly TimeSpan? _timeout = options.WriteTimeout;
+    private readonly TimeSpan _timeout = options.WriteTimeout;
 
     /// <summary>Returns once local reads are linearizable: they reflect every response that was sent before this call.</summary>
     /// <exception cref="EtcdException">Leadership could not be confirmed in time.</exception>
@@ -34,13 +33,13 @@ internal sealed class LeaderCalls(ILeadership leadership, ICommitLog log, ReadBa
     /// <exception cref="EtcdException">The write was rejected, or its outcome is unknown.</exception>
     public async Task<T> Write<T>(Func<Leader, ValueTask<T>> write, Func<T, ResponseHeader> header, CancellationToken cancellationToken)
     {
-        var leader = await leadership.WaitForLeader(cancellationToken);
-        var response = await Call(leader, write);
+        var (response, leader) = await Once(write, cancellationToken);
         if (response is not null)
         {
             if (!leader.IsOwn)
             {
-                await WaitLocally(leadership.WaitForRevision, header(response).Revision, cancellationToken);
+                var revision = header(response).Revision;
+                await WaitLocally(token => leadership.WaitForRevision(revision, token), cancellationToken);
             }
 
             member.Complete(header(response));
@@ -53,39 +52,43 @@ internal sealed class LeaderCalls(ILeadership leadership, ICommitLog log, ReadBa
     /// <exception cref="EtcdException">The write was rejected, or its outcome is unknown.</exception>
     public async Task WriteRecord(Func<Leader, ValueTask<long>> write, CancellationToken cancellationToken)
     {
-        var leader = await leadership.WaitForLeader(cancellationToken);
-        var index = await Call(leader, write);
+        var (index, leader) = await Once(write, cancellationToken);
         if (!leader.IsOwn)
         {
-            await WaitLocally(leadership.WaitForApplied, index, cancellationToken);
+            await WaitLocally(token => leadership.WaitForApplied(index, token), cancellationToken);
         }
     }
 
     /// <summary>Makes a call on the leader, at most once, without waiting for this member to apply its effects.</summary>
     /// <exception cref="EtcdException">The call was rejected, or its outcome is unknown.</exception>
-    public async Task<(T Response, Leader Leader)> Once<T>(Func<Leader, ValueTask<T>> call, CancellationToken cancellationToken)
-    {
-        var leader = await leadership.WaitForLeader(cancellationToken);
-        return (await Call(leader, call), leader);
-    }
+    public ValueTask<(T Response, Leader Leader)> Once<T>(Func<Leader, ValueTask<T>> call, CancellationToken cancellationToken) =>
+        Retry(call, isIdempotent: false, cancellationToken);
 
     /// <summary>Makes an idempotent call on the leader. If its term ends meanwhile, the call is retried on the next leader, within the write timeout.</summary>
     /// <exception cref="EtcdException">The call was rejected, or no leader was available in time.</exception>
-    public async Task<T> WithRetries<T>(Func<Leader, ValueTask<T>> call, CancellationToken cancellationToken)
+    public async Task<T> WithRetries<T>(Func<Leader, ValueTask<T>> call, CancellationToken cancellationToken) =>
+        (await Retry(call, isIdempotent: true, cancellationToken)).Response;
+
+    private async ValueTask<(T Response, Leader Leader)> Retry<T>(
+        Func<Leader, ValueTask<T>> call, bool isIdempotent, CancellationToken cancellationToken)
     {
-        var start = Stopwatch.GetTimestamp();
+        var start = options.Time.GetTimestamp();
         while (true)
         {
             var leader = await leadership.WaitForLeader(cancellationToken);
             try
             {
-                return await Call(leader, call);
+                return (await Call(leader, call), leader);
             }
-            catch (EtcdException exception) when ((exception.Error == EtcdError.LeaderChanged || exception.OutcomeUnknown) && Stopwatch.GetElapsedTime(start) < _timeout)
+            catch (EtcdException exception) when (CanRetry(exception, leader) && options.Time.GetElapsedTime(start) < _timeout)
             {
-                await Task.Delay(RetryInterval, cancellationToken);
+                await Task.Delay(RetryInterval, options.Time, cancellationToken);
             }
         }
+
+        // Another member's rejection may be that of a copy which Orleans resent after the write had taken effect.
+        bool CanRetry(EtcdException exception, Leader leader) =>
+            exception.OutcomeUnknown ? isIdempotent : exception.Error == EtcdError.LeaderChanged && (isIdempotent || leader.IsOwn);
     }
 
     // A call to another silo gets an ID, by which the leader detects a duplicate. The ID is in the request context of the calling async method, and ends with it.
@@ -93,18 +96,18 @@ internal sealed class LeaderCalls(ILeadership leadership, ICommitLog log, ReadBa
     {
         ForwardedCalls.Mark(!leader.IsOwn);
         var calling = call(leader);
-        return _timeout is null || calling.IsCompletedSuccessfully ? calling : Await(leader, calling);
+        return !leadership.IsCluster || calling.IsCompletedSuccessfully ? calling : Await(leader, calling);
     }
 
     // A timeout means that this member is lagging or out of disk space. The write has still taken effect.
-    private async ValueTask WaitLocally(Func<long, CancellationToken, ValueTask> wait, long position, CancellationToken cancellationToken)
+    private async ValueTask WaitLocally(Func<CancellationToken, ValueTask> wait, CancellationToken cancellationToken)
     {
         using var span = GrainTrace.StartWait("wait for local apply");
         using var deadline = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
-        deadline.CancelAfter(_timeout!.Value);
+        deadline.CancelAfter(_timeout);
         try
         {
-            await wait(position, deadline.Token);
+            await wait(deadline.Token);
         }
         catch (OperationCanceledException) when (!cancellationToken.IsCancellationRequested)
         {
@@ -122,7 +125,7 @@ internal sealed class LeaderCalls(ILeadership leadership, ICommitLog log, ReadBa
         {
             try
             {
-                return await task.WaitAsync(_timeout!.Value, over);
+                return await task.WaitAsync(_timeout, options.Time, over);
             }
             catch (TimeoutException) when (!task.IsCompleted && ReferenceEquals(leadership.Leader, leader) && leadership.IsLeaderAlive)
             {

@@ -19,7 +19,7 @@ internal sealed class ReadBarrier(ILeadership leadership, ICommitLog log, IGrain
     // A barrier is one round trip to the leader.
     private const long SlowMilliseconds = 100;
 
-    private readonly TimeSpan _timeout = options.WriteTimeout ?? TimeSpan.Zero;
+    private readonly TimeSpan _timeout = options.WriteTimeout;
     private readonly Lock _gate = new();
     private Task _running = Task.CompletedTask;
     private Task? _next;
@@ -44,7 +44,7 @@ internal sealed class ReadBarrier(ILeadership leadership, ICommitLog log, IGrain
 
         try
         {
-            await pass.WaitAsync(_timeout, cancellationToken);
+            await pass.WaitAsync(_timeout, options.Time, cancellationToken);
         }
         catch (TimeoutException)
         {
@@ -66,8 +66,8 @@ internal sealed class ReadBarrier(ILeadership leadership, ICommitLog log, IGrain
 
     private async Task ReadIndex()
     {
-        using var timeout = new CancellationTokenSource(_timeout);
-        var start = Environment.TickCount64;
+        using var timeout = new CancellationTokenSource(_timeout, options.Time);
+        var start = options.Time.GetTimestamp();
         try
         {
             while (!await TryReadIndex(timeout.Token))
@@ -81,7 +81,7 @@ internal sealed class ReadBarrier(ILeadership leadership, ICommitLog log, IGrain
             throw new EtcdException(EtcdError.Timeout);
         }
 
-        if (Environment.TickCount64 - start > SlowMilliseconds)
+        if (options.Time.GetElapsedTime(start).TotalMilliseconds > SlowMilliseconds)
         {
             Interlocked.Increment(ref _slow);
         }

@@ -9,12 +9,7 @@ using Granary.Replication.Engines;
 namespace Granary.Api.Usage;
 
 /// <summary>Collects the load of all members. A member that is down delays the result by half a second at most.</summary>
-/// <param name="own">The load of this member.</param>
-/// <param name="local">This member.</param>
-/// <param name="members">Provides the cluster version.</param>
-/// <param name="directory">The members; null for a single server.</param>
-/// <param name="replicas">Calls the other members; null for a single server.</param>
-internal sealed class ClusterLoads(MemberLoads own, LocalMember local, IMembers members, MemberDirectory? directory = null, OtherReplicas? replicas = null)
+internal sealed class ClusterLoads(MemberLoads own, LocalMember local, IMembers members, OtherReplicas replicas)
 {
     private static readonly TimeSpan Timeout = TimeSpan.FromMilliseconds(500);
 
@@ -22,10 +17,10 @@ internal sealed class ClusterLoads(MemberLoads own, LocalMember local, IMembers 
     public async Task<ClusterLoad> Collect(ByteString? watchedPrefix, CancellationToken cancellationToken)
     {
         // A member without a silo is a witness or has never started, and has no clients.
-        var others = directory?.LastKnown.Where(member => member.Id != local.Id && member.Silo.Length > 0).ToList() ?? [];
+        var others = members.LastKnown.Where(member => member.Id != local.Id && member.Silo.Length > 0).ToList();
         var asked = Task.WhenAll(others.Select(member => members.Version < ClusterVersion.RangesAndLimits
             ? Task.FromResult<MemberLoad?>(null)
-            : replicas!.Ask(member.Silo, (replica, token) => replica.Load(watchedPrefix, token), Timeout, cancellationToken)));
+            : replicas.Ask(member.Silo, (replica, token) => replica.Load(watchedPrefix, token), Timeout, cancellationToken)));
         var here = await own.OfThisMember(watchedPrefix);
         var loads = await asked;
         return new ClusterLoad([here, .. loads.OfType<MemberLoad>()], [.. others.Where((_, i) => loads[i] is null).Select(static member => member.Name)]);

@@ -20,8 +20,10 @@ internal sealed class DiskReplica(ServerOptions options, DataDirectory directory
     private DirectoryLock? _lock;
     private RocksStoreOptions? _storeOptions;
     private RocksStore? _store;
-    private Replica? _replica;
     private DiskSpace? _space;
+
+    /// <summary>The replica, once it is open.</summary>
+    public Replica? Replica { get; private set; }
 
     /// <summary>Completes when the store has been verified. <see cref="OpenReplica"/> starts that in the background.</summary>
     public Task Verified { get; private set; } = Task.CompletedTask;
@@ -55,9 +57,11 @@ internal sealed class DiskReplica(ServerOptions options, DataDirectory directory
         try
         {
             _space = new DiskSpace(directory.Path, lagging, TimeProvider.System, loggers.CreateLogger<DiskSpace>());
-            _replica = new Replica(lagging, meters: meters) { HasSpaceForHistory = () => Capacity() != DiskCapacity.Compactions };
-            _replica.RecentRecords = options.Backup.Url is null ? null : new RecordBuffer(_replica.State, options.Backup.BufferBytes, TimeProvider.System);
-            lagging.OnDrained = _replica.Refresh;
+            Replica = new Replica(lagging, meters: meters) { HasSpaceForHistory = () => Capacity() != DiskCapacity.Compactions };
+            Replica.RecentRecords = options.Backup.Url is null
+                ? null
+                : new RecordBuffer(Replica.State, options.Backup.BufferBytes, TimeProvider.System);
+            lagging.OnDrained = Replica.Refresh;
         }
         catch
         {
@@ -66,14 +70,14 @@ internal sealed class DiskReplica(ServerOptions options, DataDirectory directory
         }
 
         Verified = Verify(_store!, cancellationToken);
-        return _replica;
+        return Replica;
     }
 
     public void Dispose()
     {
         // Closing the store while it is still being verified would crash the process in native code.
         Verified.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing).GetAwaiter().GetResult();
-        _replica?.Dispose();
+        Replica?.Dispose();
         _store?.Dispose();
         _lock?.Dispose();
     }

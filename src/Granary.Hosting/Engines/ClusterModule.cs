@@ -1,3 +1,4 @@
+using Granary.Api.Membership;
 using Granary.Grains.Hosting;
 using Granary.Grains.Replication;
 using Granary.Hosting.Data;
@@ -9,6 +10,7 @@ using Granary.Replication.Commits;
 using Granary.Replication.Engines;
 using Granary.Replication.Transitions;
 using Granary.Security.Tls;
+using Granary.Streams;
 using Orleans.Configuration;
 
 namespace Granary.Hosting.Engines;
@@ -25,11 +27,8 @@ internal abstract class ClusterModule(ServerContext server) : EngineModule(serve
         return Task.FromResult<PeerEndpoint?>(peer);
     }
 
-    // The leader and the location of its grains are known without Orleans, so nothing depends on how soon a silo is declared dead. Late is
-    // better than early, because a silo that was only slow has to stop.
     public override void ConfigureSilo(ISiloBuilder silo, PeerEndpoint? peer, GatewayPort? gateway)
     {
-        silo.Configure<SiloOptions>(one => one.SiloName = Options.Name);
         silo.Configure<EndpointOptions>(endpoint =>
         {
             endpoint.AdvertisedIPAddress = peer!.Advertised.Address;
@@ -37,6 +36,15 @@ internal abstract class ClusterModule(ServerContext server) : EngineModule(serve
             endpoint.SiloListeningEndpoint = peer.Listen;
             endpoint.GatewayPort = 0;
         });
+        ConfigureLiveness(silo);
+        AddMemberServices(silo.Services, peer!);
+    }
+
+    // The leader and the location of its grains are known without Orleans, so nothing depends on how soon a silo is declared dead. Late is
+    // better than early, because a silo that was only slow has to stop.
+    public virtual void ConfigureLiveness(ISiloBuilder silo)
+    {
+        silo.Configure<SiloOptions>(one => one.SiloName = Options.Name);
         silo.Configure<ClusterMembershipOptions>(static membership =>
         {
             membership.ProbeTimeout = TimeSpan.FromSeconds(2);
@@ -50,23 +58,29 @@ internal abstract class ClusterModule(ServerContext server) : EngineModule(serve
             // That time is measured by the joining silo's clock, which may be behind. Its stale entry is removed when it restarts.
             membership.EvictWhenMaxJoinAttemptTimeExceeded = false;
 
-            // A joining silo contacts all recently live silos and waits for those that do not respond. Keep that short,
-            // because all may have been killed.
+            // On PostgreSQL, these heartbeats show which processes are running.
             membership.IAmAliveTablePublishTimeout = TimeSpan.FromSeconds(0.5);
             membership.NumMissedTableIAmAliveLimit = 3;
         });
+        silo.Services.AddSingleton<SiloLifecycleSubject>(
+            services => ActivatorUtilities.CreateInstance<IndependentSiloLifecycle>(services, Server.FailsOverGrains));
+    }
 
+    /// <summary>Adds the services that a member has and a single server lacks.</summary>
+    public virtual void AddMemberServices(IServiceCollection services, PeerEndpoint peer)
+    {
         // Starts after the silo, and before the client ports open.
-        silo.Services.AddHostedService<ClusterJoin>();
-        silo.Services.AddSingleton<MemberDirectory>().AddHostedService(static services => services.GetRequiredService<MemberDirectory>());
-        silo.Services.AddHostedService<PeerProbes>().AddSingleton<PeerMetrics>().AddSingleton<PeerTraffic>();
-        silo.Services.AddSingleton(new CorruptionCheckOptions(Options.CorruptCheckTime));
+        services.AddHostedService<ClusterJoin>();
+        services.AddSingleton<MemberDirectory>().AddHostedService(static provider => provider.GetRequiredService<MemberDirectory>());
+        services.AddHostedService<PeerProbes>().AddSingleton<PeerMetrics>().AddSingleton<PeerTraffic>();
+        services.AddSingleton(new CorruptionCheckOptions(Options.CorruptCheckTime));
+        services.AddSingleton<IMembers, ClusterMembers>();
     }
 
     public override async Task AddStorage(IServiceCollection services, ServerStorage storage, CancellationToken cancellationToken)
     {
         var (engine, roles, tls) = _opened;
-        services.AddGranaryStorage(storage.Replica, roles, engine);
+        services.AddGranaryStorage(storage.Replica, roles, engine).AddSingleton(new GrainDemand(engine.WaitForApplication()));
         var logger = Loggers.CreateLogger<ClusterJoin>();
         if (tls is { IsSelfSigned: true } && engine.Certificates is { } registry)
         {
@@ -99,7 +113,7 @@ internal abstract class ClusterModule(ServerContext server) : EngineModule(serve
         ResourceStack resources, IClusterEngine engine, PeerTls? tls, DiskReplica disk, CommitLogOptions log,
         CancellationToken cancellationToken)
     {
-        var replica = disk.OpenReplica(Server.Diagnostics.Meters, cancellationToken);
+        var replica = disk.Replica ?? disk.OpenReplica(Server.Diagnostics.Meters, cancellationToken);
         await disk.Verified;
         var roles = resources.Add(new RoleLoop(engine, replica, Options.Times, log with { Capacity = disk.Capacity }, Loggers));
         engine.ReplicaSource.CatchUp(roles.Follower, cancellationToken);

@@ -1,15 +1,46 @@
 using Granary.Hosting.Data;
 using Granary.Hosting.Lifetime;
+using Granary.Hosting.Membership;
+using Granary.Hosting.OrleansClients;
 using Granary.Log.Segments;
 using Granary.Replication.Commits;
+using Granary.Replication.Transitions;
 using Granary.Settings;
 using Granary.Storage.Replicas;
 
 namespace Granary.Hosting.Engines;
 
 /// <summary>A single server with its log in its data directory.</summary>
-internal sealed class EmbeddedModule(ServerContext server) : SingleServerModule(server, canGrow: server.IsProgram)
+internal sealed class EmbeddedModule(ServerContext server) : SingleServerModule(server)
 {
+    // A single server does not need its name, so slow DNS must not delay its start for long.
+    private static readonly TimeSpan ResolveTimeout = TimeSpan.FromSeconds(2);
+
+    private ClusterGrowth? _growth;
+
+    public override Task<string> Failed => _growth?.Failed ?? base.Failed;
+
+    // A silo cannot change its address, so it starts with the one that it would have as a member. Nothing is bound yet.
+    public override async Task<PeerEndpoint?> ReservePeerEndpoint(CancellationToken cancellationToken)
+    {
+        try
+        {
+            var peer = await Task.Run(() => PeerEndpoint.Of(Options), cancellationToken).WaitAsync(ResolveTimeout, cancellationToken);
+            var ofGateway = GatewayPort.Of(Options, peer: null)?.Advertised.Address ?? peer.Advertised.Address;
+            return ofGateway.Equals(peer.Advertised.Address) && peer.Advertised.Port != 0 ? peer : null;
+        }
+        catch (Exception exception) when (exception is SettingsException or TimeoutException)
+        {
+            return null;
+        }
+    }
+
+    public override void ConfigureSilo(ISiloBuilder silo, PeerEndpoint? peer, GatewayPort? gateway)
+    {
+        base.ConfigureSilo(silo, peer, gateway);
+        new RaftModule(Server, Port).ConfigureLiveness(silo);
+    }
+
     public override async Task<ServerStorage> OpenStorage(ResourceStack resources, CancellationToken cancellationToken)
     {
         var directory = DataDirectory.Open(Options.EffectiveDataDirectory);
@@ -17,7 +48,26 @@ internal sealed class EmbeddedModule(ServerContext server) : SingleServerModule(
         var disk = LockReplica(resources, directory, cancellationToken);
         var (replica, records) = await ReplayLog(Server, resources, directory, disk, cancellationToken);
         var log = CommitLog.Open(records, replica, LogOptions with { Capacity = disk.Capacity }, Loggers.CreateLogger<CommitLog>());
-        return new ServerStorage(replica, resources.Add(log), disk.TemporarySpace, directory.Path);
+        var sole = new SoleLog(resources.Add(log));
+        _growth = new ClusterGrowth(Server, Port, resources, directory, disk, sole);
+        return new ServerStorage(replica, sole, disk.TemporarySpace, directory.Path);
+    }
+
+    public override Task AddStorage(IServiceCollection services, ServerStorage storage, CancellationToken cancellationToken)
+    {
+        _growth!.AddTo(services);
+        return base.AddStorage(services, storage, cancellationToken);
+    }
+
+    public override async Task<string> FatalFailure(Task<string> siloFailed)
+    {
+        if (await Task.WhenAny(siloFailed, Failed) == siloFailed && _growth!.Members is null)
+        {
+            return await siloFailed;
+        }
+
+        Server.Restart.RequestWhen(siloFailed);
+        return await Failed;
     }
 
     /// <summary>Opens the replica of a locked directory, and applies the rest of its log.</summary>

@@ -42,7 +42,7 @@ internal abstract class EngineModule(ServerContext server)
     {
         Engine.Memory => new MemoryModule(server),
         Engine.Postgres => new PostgresModule(server),
-        Engine.Raft => new RaftModule(server),
+        Engine.Raft => new RaftModule(server, new SiloPort()),
         _ => new EmbeddedModule(server),
     };
 

@@ -10,7 +10,7 @@ using Granary.Storage.Stores.Memory;
 namespace Granary.Hosting.Engines;
 
 /// <summary>A single server that stores nothing on disk.</summary>
-internal sealed class MemoryModule(ServerContext server) : SingleServerModule(server, canGrow: false)
+internal sealed class MemoryModule(ServerContext server) : SingleServerModule(server)
 {
     public override Task<ServerStorage> OpenStorage(ResourceStack resources, CancellationToken cancellationToken)
     {

@@ -16,6 +16,12 @@ internal sealed partial class PostgresModule(ServerContext server) : ClusterModu
     public override Task<PeerEndpoint?> ReservePeerEndpoint(CancellationToken cancellationToken) =>
         Options.ListenPeerUrls.Count == 1 ? base.ReservePeerEndpoint(cancellationToken) : throw PeerEndpoint.NotOneAddress();
 
+    public override void AddMemberServices(IServiceCollection services, PeerEndpoint peer)
+    {
+        base.AddMemberServices(services, peer);
+        services.AddHostedService<LeaderReachability>();
+    }
+
     public override async Task<ServerStorage> OpenStorage(ResourceStack resources, CancellationToken cancellationToken)
     {
         var directory = DataDirectory.Open(Options.EffectiveDataDirectory);
@@ -50,7 +56,8 @@ internal sealed partial class PostgresModule(ServerContext server) : ClusterModu
     {
         var disk = LockReplica(resources, directory, cancellationToken);
         var tls = SiloTls.Load(Options.ListenPeerUrls[0], Options, Loggers);
-        var engine = resources.Add(new PostgresEngine(Options.Postgres, Options.Times, Loggers, cancellationToken));
+        var settings = Options.Postgres with { FailsOverGrains = Server.FailsOverGrains };
+        var engine = resources.Add(new PostgresEngine(settings, Options.Times, Loggers, cancellationToken));
         engine.Seed(disk.OpenStore(), fromScratch, cancellationToken);
         directory.MarkSharedLog();
         var storage = await Follow(resources, engine, tls, disk, LogOptions, cancellationToken);

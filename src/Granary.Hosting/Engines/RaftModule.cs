@@ -4,22 +4,16 @@ using Granary.Hosting.Membership;
 using Granary.Hosting.OrleansClients;
 using Granary.Replication.Raft;
 using Granary.Settings;
-using Granary.Streams;
 using Orleans.Configuration;
-using Orleans.Runtime;
 
 namespace Granary.Hosting.Engines;
 
 /// <summary>A member of a Raft cluster, with a replica.</summary>
-internal sealed class RaftModule(ServerContext server) : ClusterModule(server)
+internal sealed class RaftModule(ServerContext server, SiloPort port) : ClusterModule(server)
 {
     private RaftEngine? _engine;
 
     public override Task<string> Failed => _engine?.Failed ?? base.Failed;
-
-    // Granary's own grains follow the leader. Those of an application, its Orleans clients or the dashboard move only from a dead silo.
-    private bool FailsOverGrains =>
-        Server.ConfigureSilo is not null || Options.ListenOrleansUrl is not null || Options.EnableGrainDashboard;
 
     public override async Task<PeerEndpoint?> ReservePeerEndpoint(CancellationToken cancellationToken)
     {
@@ -30,6 +24,12 @@ internal sealed class RaftModule(ServerContext server) : ClusterModule(server)
     public override void ConfigureSilo(ISiloBuilder silo, PeerEndpoint? peer, GatewayPort? gateway)
     {
         base.ConfigureSilo(silo, peer, gateway);
+        port.AddTo(silo.Services, keepsGateway: gateway is not null);
+    }
+
+    public override void ConfigureLiveness(ISiloBuilder silo)
+    {
+        base.ConfigureLiveness(silo);
         silo.Configure<ClusterMembershipOptions>(static membership =>
         {
             // A member whose silo is declared dead restarts, which takes its vote away for a moment.
@@ -38,13 +38,16 @@ internal sealed class RaftModule(ServerContext server) : ClusterModule(server)
             // This table has no heartbeats, and reports every silo as alive at the time of the read.
             membership.IAmAliveTablePublishTimeout = TimeSpan.FromSeconds(30);
         });
-        silo.Services.AddSingleton<SiloLifecycleSubject>(
-            services => ActivatorUtilities.CreateInstance<IndependentSiloLifecycle>(services, FailsOverGrains));
-        silo.Services.AddSingleton(peer!).AddHostedService<AdvertisedNameWatch>();
         silo.Services.AddOptions<LoggerFilterOptions>().Configure<QuietSiloStop>(static (filters, quiet) => quiet.AddTo(filters));
         silo.Services.AddSingleton(new QuietSiloStop(Options.LogLevel));
+    }
 
-        SiloListeners.Replace<SharedSiloPort>(silo.Services, keepsGateway: gateway is not null);
+    public override void AddMemberServices(IServiceCollection services, PeerEndpoint peer)
+    {
+        base.AddMemberServices(services.AddSingleton(peer), peer);
+
+        // Before the silo starts: with an outdated address, it may never finish joining.
+        services.Insert(0, ServiceDescriptor.Singleton<IHostedService, AdvertisedNameWatch>());
     }
 
     public override async Task<ServerStorage> OpenStorage(ResourceStack resources, CancellationToken cancellationToken)
@@ -64,15 +67,23 @@ internal sealed class RaftModule(ServerContext server) : ClusterModule(server)
         }
 
         var disk = LockReplica(resources, directory, cancellationToken);
+        return await StartMember(resources, directory, disk, cancellationToken);
+    }
+
+    /// <summary>Starts Raft on a locked directory, whose replica may be open already.</summary>
+    public async Task<ServerStorage> StartMember(
+        ResourceStack resources, DataDirectory directory, DiskReplica disk, CancellationToken cancellationToken)
+    {
         if (directory.HasLog)
         {
             Directory.Delete(directory.Log, recursive: true);
         }
 
         var tls = SiloTls.Load(Options.ListenPeerUrls[0], Options, Loggers);
-        var store = disk.OpenStore();
-        var settings = RaftEngineSettings.Of(Options, directory.Raft, tls) with { FailsOverGrains = FailsOverGrains };
+        var store = disk.Replica?.Store ?? disk.OpenStore();
+        var settings = RaftEngineSettings.Of(Options, directory.Raft, tls) with { FailsOverGrains = Server.FailsOverGrains };
         _engine = resources.Add(await RaftEngine.Start(settings, store, Loggers, cancellationToken));
+        _engine.Port.ShareWith(port.TryAccept);
         _engine.Observe(Server.Diagnostics.Meters);
         _engine.Seed(store, fromScratch: false, cancellationToken);
 
@@ -80,12 +91,6 @@ internal sealed class RaftModule(ServerContext server) : ClusterModule(server)
         var log = LogOptions with { InitialClusterId = _engine.ClusterId, MaxReplayBytes = long.MaxValue };
         var storage = await Follow(resources, _engine, tls, disk, log, cancellationToken);
         return storage with { Location = $"{directory.Path}, member {_engine.MemberId:x} of {_engine.Location}" };
-    }
-
-    public override async Task AddStorage(IServiceCollection services, ServerStorage storage, CancellationToken cancellationToken)
-    {
-        await base.AddStorage(services, storage, cancellationToken);
-        services.AddSingleton(_engine!.Port).AddSingleton(new GrainDemand(_engine.WaitForApplication()));
     }
 
     public override Task<string> FatalFailure(Task<string> siloFailed)

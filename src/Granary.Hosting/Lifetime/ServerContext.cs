@@ -12,4 +12,7 @@ internal sealed record ServerContext(ServerOptions Options, Diagnostics Diagnost
     public static readonly TimeSpan ShutdownTimeout = TimeSpan.FromSeconds(10);
 
     public ServerRestart Restart { get; } = new(Diagnostics.Logger);
+
+    /// <summary>Whether the silo may have other grains than Granary's. They do not follow the leader, and leave only a dead silo.</summary>
+    public bool FailsOverGrains => ConfigureSilo is not null || Options.ListenOrleansUrl is not null || Options.EnableGrainDashboard;
 }

@@ -2,7 +2,10 @@ using Granary.Settings;
 
 namespace Granary.Hosting.Lifetime;
 
-/// <summary>A server's request to be replaced by a new one on the same data directory. The replica, the engine and the silo's address are fixed for a server's life.</summary>
+/// <summary>
+/// A server's request to be replaced by a new one on the same data directory. A silo can neither change its address nor return from the
+/// dead.
+/// </summary>
 internal sealed partial class ServerRestart(ILogger logger)
 {
     private readonly TaskCompletionSource<string> _requested = new(TaskCreationOptions.RunContinuationsAsynchronously);

@@ -4,7 +4,7 @@ using Granary.Settings;
 namespace Granary.Hosting.Logging;
 
 /// <summary>The loggers and meters of one server. The storage needs them before the host is built and after it is disposed, so the host cannot own them.</summary>
-internal sealed class Diagnostics : IDisposable
+internal sealed partial class Diagnostics : IDisposable
 {
     private readonly ServiceProvider _services;
 
@@ -26,4 +26,16 @@ internal sealed class Diagnostics : IDisposable
     public IMeterFactory Meters { get; }
 
     public void Dispose() => _services.Dispose();
+
+    /// <summary>Logs the warnings about the settings.</summary>
+    public void LogAdvisories(ServerOptions options)
+    {
+        foreach (var advisory in options.Advisories)
+        {
+            LogAdvisory(Logger, advisory);
+        }
+    }
+
+    [LoggerMessage(7, LogLevel.Warning, "{Advisory}")]
+    private static partial void LogAdvisory(ILogger logger, string advisory);
 }

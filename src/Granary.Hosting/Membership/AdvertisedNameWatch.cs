@@ -6,7 +6,8 @@ using Granary.Settings;
 namespace Granary.Hosting.Membership;
 
 /// <summary>Restarts the server when its advertised host name no longer resolves to its silo's address, because Orleans connects only to addresses.</summary>
-internal sealed class AdvertisedNameWatch(ServerOptions options, PeerEndpoint peer, ServerRestart restart, TimeProvider time) : IHostedLifecycleService
+internal sealed class AdvertisedNameWatch(ServerOptions options, PeerEndpoint peer, ServerRestart restart, TimeProvider time)
+    : IHostedService
 {
     // A minute of checks. DNS caches may return a pod's previous address until its TTL ends, which is commonly 30 seconds.
     private const int MaxStaleAnswers = 12;
@@ -18,23 +19,14 @@ internal sealed class AdvertisedNameWatch(ServerOptions options, PeerEndpoint pe
 
     public Func<string, Task<IPAddress[]>> Resolve { get; init; } = Dns.GetHostAddressesAsync;
 
-    // Before the silo starts: with an outdated address, it may never finish joining.
-    public Task StartingAsync(CancellationToken cancellationToken)
+    public Task StartAsync(CancellationToken cancellationToken)
     {
         var url = new Uri(options.AdvertisedPeerUrls[0]);
         _timer = url.HostNameType == UriHostNameType.Dns ? time.CreateTimer(state => _ = Check(url.IdnHost), null, Interval, Interval) : null;
         return Task.CompletedTask;
     }
 
-    public async Task StoppingAsync(CancellationToken cancellationToken) => await (_timer?.DisposeAsync() ?? default);
-
-    public Task StartAsync(CancellationToken cancellationToken) => Task.CompletedTask;
-
-    public Task StartedAsync(CancellationToken cancellationToken) => Task.CompletedTask;
-
-    public Task StopAsync(CancellationToken cancellationToken) => Task.CompletedTask;
-
-    public Task StoppedAsync(CancellationToken cancellationToken) => Task.CompletedTask;
+    public async Task StopAsync(CancellationToken cancellationToken) => await (_timer?.DisposeAsync() ?? default);
 
     private async Task Check(string host)
     {

@@ -3,7 +3,7 @@ using Orleans.Runtime;
 namespace Granary.Hosting.Membership;
 
 /// <summary>Orleans' silo lifecycle, without the steps that make a start depend on reaching every other silo.</summary>
-/// <remarks>Orleans has no options for these, so they are found by name. RaftLivenessTests fails if an upgrade changes one.</remarks>
+/// <remarks>Orleans has no options for these, so they are found by name. LivenessTests fails if an upgrade changes one.</remarks>
 /// <param name="probesSilos">Whether Orleans probes the other silos, and declares those that do not respond dead.</param>
 internal sealed class IndependentSiloLifecycle(ILogger<SiloLifecycleSubject> logger, ILocalSiloDetails silo, bool probesSilos)
     : SiloLifecycleSubject(logger, silo)

@@ -23,14 +23,6 @@ internal sealed class PeerProbes(MemberDirectory members, OtherReplicas replicas
     private async Task Probe(RegisteredMember member, CancellationToken stoppingToken)
     {
         var start = time.GetTimestamp();
-
-        // The call is not canceled, because Orleans would queue each cancellation for as long as the member is down.
-        var probe = replicas.Ask<long?>(
-            member.Silo, static async (replica, _) => await replica.AppliedIndex(CancellationToken.None), Interval, stoppingToken);
-
-        // No failure of a probe may stop the server.
-        await ((Task)probe).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        stoppingToken.ThrowIfCancellationRequested();
-        metrics.RecordProbe(member, probe is { IsCompletedSuccessfully: true, Result: not null } ? time.GetElapsedTime(start) : null);
+        metrics.RecordProbe(member, await replicas.Responds(member.Silo, Interval, stoppingToken) ? time.GetElapsedTime(start) : null);
     }
 }

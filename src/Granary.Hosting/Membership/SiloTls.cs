@@ -34,7 +34,8 @@ internal sealed class SiloTls(PeerTls tls, RegisteredPeers? peers)
         silos.ConfigureSiloOutboundConnection(builder => PerConnection(builder, (inner, remote) => inner.UseClientTls(Outbound(remote))));
     }
 
-    private static void PerConnection(IConnectionBuilder builder, Action<IConnectionBuilder, IPEndPoint?> secure) =>
+    /// <summary>Adds middleware that is built for each connection.</summary>
+    public static void PerConnection(IConnectionBuilder builder, Action<IConnectionBuilder, IPEndPoint?> secure) =>
         builder.Use(next => connection =>
         {
             var inner = new ConnectionBuilder(builder.ApplicationServices);

@@ -2,7 +2,6 @@ using System.Net.Sockets;
 using Granary.Replication.Engines;
 using Granary.Settings;
 using Microsoft.AspNetCore.Connections;
-using Orleans.Runtime.MembershipService;
 
 namespace Granary.Hosting.Startup;
 
@@ -13,9 +12,6 @@ internal static class StartFailures
     public static string? Describe(Exception exception, ServerOptions options) => exception switch
     {
         SocketException or { InnerException: AddressInUseException } => OfListener(exception, options),
-        OrleansClusterConnectivityCheckFailedException =>
-            "cannot join the cluster, because a running member does not respond at its peer URL: " +
-            "check the firewall, --initial-advertise-peer-urls and the peer TLS settings of all members",
         EngineFailedException => $"--engine={options.Engine.ToString().ToLowerInvariant()}: {exception.Message}",
         _ => null,
     };

@@ -11,14 +11,6 @@ namespace Granary.Hosting.Startup;
 /// <summary>What a server logs when it starts.</summary>
 internal static partial class StartupLog
 {
-    public static void Advisories(ILogger logger, ServerOptions options)
-    {
-        foreach (var advisory in options.Advisories)
-        {
-            Log.Advisory(logger, advisory);
-        }
-    }
-
     public static void Ready(ILogger logger, ServerOptions options, ServerStorage storage, IServiceProvider services)
     {
         var state = storage.Replica.State;
@@ -79,9 +71,6 @@ internal static partial class StartupLog
         [LoggerMessage(
             5, LogLevel.Warning, "{Url} is not secured by TLS, although a certificate is configured: listen on https:// to use it")]
         public static partial void Plain(ILogger logger, string url);
-
-        [LoggerMessage(7, LogLevel.Warning, "{Advisory}")]
-        public static partial void Advisory(ILogger logger, string advisory);
 
         [LoggerMessage(3, LogLevel.Information, "ready to serve client requests")]
         public static partial void Ready(ILogger logger);

@@ -22,7 +22,7 @@ internal static partial class Witness
     public static async Task Run(ServerOptions options, CancellationToken cancellationToken)
     {
         using var diagnostics = new Diagnostics(options);
-        StartupLog.Advisories(diagnostics.Logger, options);
+        diagnostics.LogAdvisories(options);
         var directory = DataDirectory.Open(options.EffectiveDataDirectory);
         if (directory.Raft.Exists ? !directory.Raft.IsOfWitness : Directory.Exists(directory.Store) || directory.HasLog)
         {

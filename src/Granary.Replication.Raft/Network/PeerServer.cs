@@ -16,7 +16,7 @@ internal sealed partial class PeerServer(
     private static readonly TimeSpan HandshakeTimeout = TimeSpan.FromSeconds(10);
 
     private readonly int _maxRequestBytes = MessageLimits.OfRequest(options);
-    private readonly MessageThrottle _throttle = new();
+    private readonly MessageThrottle _throttle = new(TimeProvider.System);
 
     public async Task Serve(Socket socket, CancellationToken stopping)
     {

@@ -49,7 +49,7 @@ internal sealed class RaftRecordLog(
         var free = _freeBytes ?? witnesses.FreeBytes;
         if (free <= 0 && _lastEntry > 0)
         {
-            throw new LogFullException("The log of a witness is full: start or remove the member that is down.");
+            throw new LogFullException("The log of a witness is full: start or remove the member that is down.") { IsOfOtherMember = true };
         }
 
         _freeBytes = free - maxBytes;

@@ -1,7 +1,6 @@
 using Google.Protobuf;
 using Granary.Files;
 using Granary.Log.Segments;
-using Granary.Replication.Engines;
 using Granary.Replication.Raft.Storage;
 using Granary.Replication.Raft.Wire;
 using Microsoft.Extensions.Logging;
@@ -21,7 +20,7 @@ public sealed class RaftDirectory(string path)
 
     public bool Exists => Directory.Exists(path);
 
-    /// <summary>Whether a single server has accepted a second member, and must become a member of a cluster itself.</summary>
+    /// <summary>Whether a single server of an earlier release accepted a second member, and stopped before it had grown.</summary>
     public bool HasAddedMember => File.Exists(AddedMemberPath);
 
     /// <summary>Whether the directory is that of a witness.</summary>
@@ -30,9 +29,6 @@ public sealed class RaftDirectory(string path)
     internal string SnapshotPath => System.IO.Path.Combine(path, "snapshot");
 
     private string AddedMemberPath => path + ".added";
-
-    /// <summary>Durably records the member that a single server has accepted.</summary>
-    public void WriteAddedMember(RegisteredMember member) => Write(AddedMemberPath, new MemberRow { Id = member.Id, PeerUrls = { member.PeerUrls }, IsLearner = member.IsLearner });
 
     /// <summary>Verifies the identity and the journal without changing them, and returns the number of the journal's records.</summary>
     public long Check()

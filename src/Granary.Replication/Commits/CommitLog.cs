@@ -1,4 +1,3 @@
-using System.Diagnostics;
 using Granary.Log;
 using Granary.Mvcc.Auth;
 using Granary.Mvcc.Errors;
@@ -30,6 +29,7 @@ public sealed partial class CommitLog : ICommitLog, IDisposable
     private readonly CommitLogMetrics _metrics;
     private readonly ReplicaFlush _replicaFlush;
     private readonly TaskCompletionSource _failed = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private readonly TimeProvider _time;
     private readonly bool _flushesAtClose;
     private volatile string? _failure;
     private bool _isClosed;
@@ -40,6 +40,7 @@ public sealed partial class CommitLog : ICommitLog, IDisposable
         _replica = replica;
         _logger = logger;
         _metrics = options.Metrics;
+        _time = options.Time;
         _waiting = new WaitingRecords(_metrics);
         _replicaFlush = new ReplicaFlush(records, replica, options.MaxReplayBytes, logger);
         _space = new LogCapacity(records, _replicaFlush, options.Capacity, logger);
@@ -62,6 +63,9 @@ public sealed partial class CommitLog : ICommitLog, IDisposable
     public ValueTask ConfirmLeadership(CancellationToken cancellationToken) => _records.ConfirmLeadership(cancellationToken);
 
     public string? Shortage => _space.Shortage;
+
+    /// <inheritdoc cref="LogCapacity.IsOwnDiskFull"/>
+    public bool IsOwnDiskFull => _space.IsOwnDiskFull;
 
     /// <summary>Takes over a log whose records have all been applied to the replica, and starts a new term in it.</summary>
     /// <exception cref="LogFullException">There is no disk space for the record that starts the term.</exception>
@@ -98,10 +102,10 @@ public sealed partial class CommitLog : ICommitLog, IDisposable
         return pending.Completion.Task;
     }
 
-    /// <summary>Stops accepting records, and waits until the pending ones are processed.</summary>
-    public void Finish()
+    /// <summary>Waits until the pending records are processed. Later ones are rejected, and may be sent to the next leader.</summary>
+    public void EndTerm()
     {
-        _waiting.Stop();
+        _waiting.Stop(EtcdError.LeaderChanged);
         _thread.Join();
     }
 
@@ -115,7 +119,8 @@ public sealed partial class CommitLog : ICommitLog, IDisposable
             return;
         }
 
-        Finish();
+        _waiting.Stop(EtcdError.Stopped);
+        _thread.Join();
         if (_flushesAtClose)
         {
             _replicaFlush.Wait();
@@ -150,7 +155,7 @@ public sealed partial class CommitLog : ICommitLog, IDisposable
     private void Run()
     {
         var group = new List<PendingRecord>();
-        var polled = Stopwatch.GetTimestamp();
+        var polled = _time.GetTimestamp();
         while (_waiting.Take(ref group, WaitTimeout))
         {
             try
@@ -174,9 +179,9 @@ public sealed partial class CommitLog : ICommitLog, IDisposable
                     _replicaFlush.Note(1);
                 }
 
-                if (_space.NeedsPolling && Stopwatch.GetElapsedTime(polled) >= ShortageCheckInterval)
+                if (_space.NeedsPolling && _time.GetElapsedTime(polled) >= ShortageCheckInterval)
                 {
-                    polled = Stopwatch.GetTimestamp();
+                    polled = _time.GetTimestamp();
                     _space.Poll();
                 }
             }
@@ -206,7 +211,8 @@ public sealed partial class CommitLog : ICommitLog, IDisposable
     private void FailPermanently(List<PendingRecord> group, Exception exception)
     {
         _failure = exception.Message;
-        _waiting.Close();
+        var rejection = _records.Lost.IsCancellationRequested ? EtcdError.LeaderChanged : EtcdError.Stopped;
+        _waiting.Close(rejection);
 
         if (_records.Lost.IsCancellationRequested)
         {
@@ -223,7 +229,7 @@ public sealed partial class CommitLog : ICommitLog, IDisposable
             pending.Fail(new EtcdException(EtcdError.Timeout, outcomeUnknown: true));
         }
 
-        var unwritten = _waiting.Refuse(_records.Lost.IsCancellationRequested ? EtcdError.LeaderChanged : EtcdError.Stopped);
+        var unwritten = _waiting.Refuse(rejection);
         _failed.TrySetResult();
         _metrics.FailedRecords.Add(group.Count + unwritten);
     }

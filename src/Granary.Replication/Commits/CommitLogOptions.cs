@@ -34,4 +34,7 @@ public sealed record CommitLogOptions
 
     /// <summary>The server's log metrics, which continue across terms.</summary>
     public CommitLogMetrics Metrics { get; init; } = new(NullMeterFactory.Instance);
+
+    /// <summary>The clock for checks of a full disk, and for the rate of warnings.</summary>
+    public TimeProvider Time { get; init; } = TimeProvider.System;
 }

@@ -16,7 +16,7 @@ namespace Granary.Replication.Commits;
 internal sealed partial class GroupCommit
 {
     private readonly TimeSpan _slowThreshold;
-    private readonly MessageThrottle _slowThrottle = new();
+    private readonly MessageThrottle _slowThrottle;
     private readonly Func<int> _clusterVersion;
     private readonly ILogger _logger;
     private readonly IRecordLog _records;
@@ -31,6 +31,7 @@ internal sealed partial class GroupCommit
     public GroupCommit(IRecordLog records, Replica replica, ReplicaFlush replicaFlush, LogCapacity space, CommitLogOptions options, ILogger logger)
     {
         _slowThreshold = options.SlowThreshold;
+        _slowThrottle = new MessageThrottle(options.Time);
         _clusterVersion = options.ClusterVersion;
         _logger = logger;
         _records = records;

@@ -15,13 +15,16 @@ internal sealed partial class LogCapacity(IRecordLog records, ReplicaFlush repli
     // The record size used to check whether a full log has space again while there are no writes.
     private const int TypicalRecordBytes = 4096;
 
-    private volatile string? _shortage;
+    private volatile Exception? _shortage;
 
     /// <summary>The operations that the disk has space for.</summary>
     public DiskCapacity Disk => disk?.Invoke() ?? DiskCapacity.Writes;
 
     /// <summary>The reason why some writes are rejected, or null.</summary>
-    public string? Shortage => _shortage ?? Disk.Shortage();
+    public string? Shortage => _shortage?.Message ?? Disk.Shortage();
+
+    /// <summary>Whether writes are rejected for a lack of space that another leader would not have.</summary>
+    public bool IsOwnDiskFull => _shortage is not (null or LogFullException { IsOfOtherMember: true }) || Disk != DiskCapacity.Writes;
 
     /// <summary>Whether disk space must be polled.</summary>
     public bool NeedsPolling => _shortage is not null || replicaFlush.HasFailed || Disk != DiskCapacity.Writes;
@@ -34,7 +37,7 @@ internal sealed partial class LogCapacity(IRecordLog records, ReplicaFlush repli
             Log.Full(logger, exception.Message);
         }
 
-        _shortage = exception.Message;
+        _shortage = exception;
     }
 
     /// <summary>Clears the shortage, as after a successful write.</summary>

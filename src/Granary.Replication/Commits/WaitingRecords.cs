@@ -11,14 +11,14 @@ internal sealed class WaitingRecords(CommitLogMetrics metrics)
     private readonly object _gate = new();
     private List<PendingRecord> _records = [];
     private bool _isStopped;
-    private bool _isClosed;
+    private EtcdError? _rejection;
 
     /// <summary>Enqueues a record. It fails immediately if the queue no longer accepts records.</summary>
     public void Add(PendingRecord record)
     {
         lock (_gate)
         {
-            if (!_isStopped && !_isClosed)
+            if (_rejection is null)
             {
                 _records.Add(record);
                 Monitor.Pulse(_gate);
@@ -27,7 +27,7 @@ internal sealed class WaitingRecords(CommitLogMetrics metrics)
             }
         }
 
-        record.Fail(new EtcdException(EtcdError.Stopped));
+        record.Fail(new EtcdException(_rejection));
     }
 
     /// <summary>Wakes the log's thread although no record has arrived.</summary>
@@ -40,21 +40,22 @@ internal sealed class WaitingRecords(CommitLogMetrics metrics)
     }
 
     /// <summary>Stops accepting records. Queued records can still be taken.</summary>
-    public void Stop()
+    public void Stop(EtcdError rejection)
     {
         lock (_gate)
         {
             _isStopped = true;
+            _rejection ??= rejection;
             Monitor.Pulse(_gate);
         }
     }
 
     /// <summary>Stops accepting records. The caller must then reject the queued ones.</summary>
-    public void Close()
+    public void Close(EtcdError rejection)
     {
         lock (_gate)
         {
-            _isClosed = true;
+            _rejection = rejection;
         }
     }
 

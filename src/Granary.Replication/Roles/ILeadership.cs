@@ -6,6 +6,9 @@ public interface ILeadership
     /// <summary>This process's member ID; 0 until it has one.</summary>
     ulong MemberId { get; }
 
+    /// <summary>Whether the log is replicated. If not, this process is always the leader.</summary>
+    bool IsCluster => true;
+
     /// <summary>Whether this member is a learner, which follows but never becomes the leader.</summary>
     bool IsLearner { get; }
 

@@ -31,7 +31,6 @@ public sealed partial class RoleLoop : IDisposable
     private readonly TaskCompletionSource _failed = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private Thread? _thread;
     private volatile CommitLog? _leading;
-    private volatile IRecordLog? _records;
     private volatile string? _failure;
 
     /// <summary>Creates the member as a follower. Its replica accepts records from now on.</summary>
@@ -66,7 +65,7 @@ public sealed partial class RoleLoop : IDisposable
     public bool IsServing => _leadership.CanServe(_known.Leader);
 
     /// <summary>Whether this member is the leader, and rejects writes for a lack of space that another leader would not have.</summary>
-    public bool IsOwnDiskFull => _leading is { Shortage: not null } && _records!.HasSpaceFor(0);
+    public bool IsOwnDiskFull => _leading is { IsOwnDiskFull: true };
 
     internal ulong MemberId { get; private set; }
 
@@ -150,7 +149,7 @@ public sealed partial class RoleLoop : IDisposable
         _replica.WhenFull = null;
         term.CatchUp(_stopping.Token);
         _follower.End();
-        using var records = _records = term.OpenLog();
+        using var records = term.OpenLog();
         using var whileOpening = _stopping.Token.Register(() => term.CancelAppendsAfter(TimeSpan.Zero));
         using var log = CommitLog.Open(
             records, _replica, _logOptions with { FlushesAtClose = false, Leadership = (term.Number, term.LeaderId, MemberId) }, _loggers.CreateLogger<CommitLog>());
@@ -174,7 +173,7 @@ public sealed partial class RoleLoop : IDisposable
         }
 
         _leading = null;
-        log.Finish();
+        log.EndTerm();
         _known.End();
         if (log.Failure is { } failure && !term.IsDeposed)
         {

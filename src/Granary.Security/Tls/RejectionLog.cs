@@ -5,7 +5,7 @@ namespace Granary.Security.Tls;
 /// <summary>Logs rejected TLS connections. Any client can cause one, so the rate is limited.</summary>
 internal sealed partial class RejectionLog(ILogger logger)
 {
-    private readonly MessageThrottle _throttle = new();
+    private readonly MessageThrottle _throttle = new(TimeProvider.System);
 
     public void Write(HandshakeAttempt attempt)
     {

@@ -45,7 +45,6 @@ internal sealed class PipelineServer : IAsyncDisposable
         server._host = await GranaryHost.StartAsync(
             settings,
             static silo => silo.AddGranaryClient().Services
-                .AddSingleton<SoleLeadership>()
                 .AddSingleton<ILeadership, ScriptedLeadership>(),
             Stop);
         return server;

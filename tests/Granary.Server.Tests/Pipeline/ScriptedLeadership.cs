@@ -1,4 +1,5 @@
 using Granary.Replication.Roles;
+using Granary.Replication.Transitions;
 
 namespace Granary.Server.Tests.Pipeline;
 

@@ -28,16 +28,19 @@ public sealed partial class ReleasedMetricTests(EmbeddedServerFixture fixture)
         await AssertExported(fixture.Server, Released);
     }
 
-    [Fact]
-    public async Task The_PostgreSQL_engine_exports_every_metric()
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task The_PostgreSQL_engine_exports_every_metric(bool hostsOtherGrains)
     {
         await using var database = await PostgresServer.Start(Stop);
 
         // The long election timeout keeps the leader lease valid on a busy machine.
         await using var server = EmbeddedServerFixture.CreateServer("--engine=postgres", $"--postgres={database.ConnectionString()}", "--election-timeout=10000");
+        server.Flags.Add($"--enable-grain-dashboard={hostsOtherGrains}");
         await server.StartAgain(Stop);
         await RunWorkload(server);
-        await AssertExported(server, Released);
+        await AssertExported(server, hostsOtherGrains ? Released : Released.Where(IsIndependentOfGrainStream));
     }
 
     [Theory]
@@ -110,7 +113,7 @@ public sealed partial class ReleasedMetricTests(EmbeddedServerFixture fixture)
         }
     }
 
-    // Orleans exports these after the stream for grains has registered, which a Raft cluster without other grains never starts.
+    // Orleans exports these after the stream for grains has registered, which a cluster without other grains never starts.
     private static bool IsIndependentOfGrainStream(ReleasedMetric metric) => !GrainStreamMetric().IsMatch(metric.Name);
 
     private static async Task AssertExported(ServerProcess server, IEnumerable<ReleasedMetric> expected, params string[] conditions)

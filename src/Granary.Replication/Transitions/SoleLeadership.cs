@@ -1,0 +1,53 @@
+using Granary.Replication.Commits;
+using Granary.Replication.Roles;
+using Granary.Storage.Replicas;
+
+namespace Granary.Replication.Transitions;
+
+/// <summary>The leadership of a single server. It is the leader until it grows into a cluster, whose leadership then applies.</summary>
+public sealed class SoleLeadership : ILeadership, IDisposable
+{
+    private readonly KnownLeader _own = new();
+    private readonly ICommitLog _log;
+    private volatile ILeadership? _cluster;
+
+    public SoleLeadership(Replica replica, ICommitLog log)
+    {
+        (_log, var state) = (log, replica.State);
+        _own.Begin(state.Term, state.LeaderId, state.MemberId, "", isOwn: true);
+    }
+
+    public ulong MemberId => _own.Leader.MemberId;
+
+    public bool IsCluster => _cluster is not null;
+
+    public bool IsLearner => false;
+
+    // The own term is read first: if it has ended, the cluster's is certainly visible.
+    public Leader Leader => _own.Leader is var own && _cluster is { } cluster ? cluster.Leader : own;
+
+    public bool IsLeaderAlive => _cluster?.IsLeaderAlive ?? _log.Failure is null;
+
+    /// <summary>Ends the single server's term. This process must be the cluster's only member.</summary>
+    public void ContinueAs(ILeadership cluster)
+    {
+        _cluster = cluster;
+        _own.End();
+    }
+
+    public ValueTask<Leader> WaitForLeader(CancellationToken cancellationToken) =>
+        _cluster?.WaitForLeader(cancellationToken) ?? new(Leader);
+
+    public void ReportUnreachable(Leader leader) => _cluster?.ReportUnreachable(leader);
+
+    public Task Changed(Leader seen, CancellationToken cancellationToken) =>
+        _cluster?.Changed(seen, cancellationToken) ?? _own.Changed(seen, cancellationToken);
+
+    public ValueTask WaitForApplied(long index, CancellationToken cancellationToken) =>
+        _cluster?.WaitForApplied(index, cancellationToken) ?? default;
+
+    public ValueTask WaitForRevision(long revision, CancellationToken cancellationToken) =>
+        _cluster?.WaitForRevision(revision, cancellationToken) ?? default;
+
+    public void Dispose() => _own.Dispose();
+}

@@ -1,0 +1,40 @@
+using Granary.Mvcc.Auth;
+using Granary.Replication.Commits;
+using Granary.Storage.Replicas;
+
+namespace Granary.Replication.Transitions;
+
+/// <summary>The commit log of a single server, and after it has grown into a cluster, that of the member.</summary>
+public sealed class SoleLog(CommitLog own) : ICommitLog
+{
+    private volatile ICommitLog _current = own;
+
+    public long Term => _current.Term;
+
+    public string? Failure => _current.Failure;
+
+    public Task Failed => _current.Failed;
+
+    public string? Shortage => _current.Shortage;
+
+    public bool IsLeading => _current.IsLeading;
+
+    /// <summary>Closes the server's own log. Until <see cref="ContinueAs"/>, writes are rejected as between two terms.</summary>
+    public void CloseOwn()
+    {
+        own.EndTerm();
+        own.Dispose();
+    }
+
+    public void ContinueAs(ICommitLog replicated) => _current = replicated;
+
+    public ValueTask ConfirmLeadership(CancellationToken cancellationToken) => _current.ConfirmLeadership(cancellationToken);
+
+    public Task<AppendOutcome> Append(CommitBatch batch) => _current.Append(batch);
+
+    public Task Compact(long revision, Caller caller) => _current.Compact(revision, caller);
+
+    public Task Administer(LogRecord record, Caller caller) => _current.Administer(record, caller);
+
+    public Task ChangeAuth(Func<AuthState, AuthChange?> evaluate) => _current.ChangeAuth(evaluate);
+}

@@ -1,0 +1,76 @@
+using Google.Protobuf;
+using Grpc.Core;
+
+namespace Granary.Cluster.Tests.Raft;
+
+/// <summary>A single server becomes the first member of a cluster without disturbing its clients.</summary>
+[Trait(Tier.Name, Tier.Native)]
+public sealed class GrowthTests : RaftTest
+{
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task No_write_fails_and_no_watch_closes(bool usesPeerTls)
+    {
+        var group = await Found(1, usesPeerTls ? [Server.SecurePeers, "--peer-auto-tls"] : []);
+        var first = group.Servers[0];
+        using var watch = await OpenWatch.Start(first, "a");
+        var added = new TaskCompletionSource();
+        var writers = Enumerable.Range(0, 4).Select(_ => WriteUntil(first, added.Task)).ToList();
+        var second = group.PrepareJoiner();
+        await Etcdctl(first, "member", "add", second.MemberName, $"--peer-urls={group.PeerUrlOf(second)}");
+        added.SetResult();
+        var revisions = (await Task.WhenAll(writers)).SelectMany(static own => own).Order().ToList();
+
+        // Each member forwards a write to the other.
+        await second.StartAgain(Stop);
+        revisions.Add(await Put(second, "a", ""));
+        await Etcdctl(first, "move-leader", await IdOf(second));
+        revisions.Add(await Put(first, "a", ""));
+        Assert.Equal(revisions, await watch.RevisionsThrough(revisions[^1]));
+        await AssertEqualReplicas(first, second);
+        Assert.DoesNotContain(" fail: ", first.Log, StringComparison.Ordinal);
+        Assert.Equal(0, await first.Stop(Stop));
+    }
+
+    [Fact]
+    public async Task A_token_stays_valid_and_a_lease_still_expires()
+    {
+        var first = (await Found(1, "--bcrypt-cost=4")).Servers[0];
+        await Etcdctl(first, "user", "add", "root:r");
+        await Etcdctl(first, "auth", "enable");
+        var login = await new Auth.AuthClient(first.Channel).AuthenticateAsync(new() { Name = "root", Password = "r" }, null, null, Stop);
+        var call = new CallOptions([new("token", login.Token)], cancellationToken: Stop);
+        var (kv, key) = (new KV.KVClient(first.Channel), ByteString.CopyFromUtf8("a"));
+        var lease = await new Lease.LeaseClient(first.Channel).LeaseGrantAsync(new() { TTL = 5 }, call);
+        await kv.PutAsync(new() { Key = key, Lease = lease.ID }, call);
+
+        var add = new MemberAddRequest { PeerURLs = { $"http://127.0.0.1:{LoopbackPorts.Take()}" }, IsLearner = true };
+        Assert.Equal(2, (await new Protos.Cluster.ClusterClient(first.Channel).MemberAddAsync(add, call)).Members.Count);
+        await Eventually.Holds("the key expires", async () => (await kv.RangeAsync(new() { Key = key }, call)).Count == 0, Generous, Stop);
+    }
+
+    [Fact]
+    public async Task A_server_whose_silo_has_another_address_grows_through_a_restart()
+    {
+        var group = NewGroup();
+        var first = group.Prepare(1)[0];
+        first.Flags.Add($"--listen-orleans-url=http://127.0.0.2:{LoopbackPorts.Take()}");
+        await first.StartAgain(Stop);
+        var second = await group.Grow(Stop);
+        await Logs(first, "restarting the server");
+        await Write(second, "a", "1");
+        Assert.Equal("1", await Read(first, "a"));
+    }
+
+    private static async Task<List<long>> WriteUntil(Server server, Task done)
+    {
+        var revisions = new List<long>();
+        while (!done.IsCompleted)
+        {
+            revisions.Add(await Put(server, "a", ""));
+        }
+
+        return revisions;
+    }
+}
