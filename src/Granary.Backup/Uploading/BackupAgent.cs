@@ -1,5 +1,6 @@
 using Granary.Backup.Format;
 using Granary.Backup.Targets;
+using Granary.Replication;
 using Granary.Replication.Roles;
 using Granary.Snapshots;
 using Granary.Snapshots.Ordering;
@@ -28,11 +29,9 @@ public sealed partial class BackupAgent(
     private const int PausePerBaseTime = 9;
 
     private static readonly TimeSpan RolePollInterval = TimeSpan.FromMilliseconds(200);
-    private static readonly TimeSpan LongestChangeRetry = TimeSpan.FromSeconds(2);
 
     // Each attempt reads the whole store.
-    private static readonly TimeSpan FirstBaseRetry = TimeSpan.FromSeconds(1);
-    private static readonly TimeSpan LongestBaseRetry = TimeSpan.FromMinutes(5);
+    private static readonly Backoff BaseRetries = new(TimeSpan.FromSeconds(1), TimeSpan.FromMinutes(5));
 
     private readonly RecordBuffer _records = replica.RecentRecords!;
     private readonly Retries _retries = new(monitor, time, logger);
@@ -100,7 +99,7 @@ public sealed partial class BackupAgent(
         using var registration = cancellationToken.Register(() => uploading.CancelAfter(FinalUploadTimeout));
         var progress = new UploadProgress(replica.State.ClusterId, leader.Id, target, _records, monitor);
         using var changes = new ChangeUploader(target, _records, progress, monitor);
-        _retries.Run(ListObjects, LongestChangeRetry, () => changes.Resume(uploading.Token), uploading.Token);
+        _retries.Run(ListObjects, () => changes.Resume(uploading.Token), uploading.Token);
 
         var dueBytes = Math.Min(ChangeUploader.FileBytes, monitor.Options.BufferBytes / 4);
         _records.OnGrown = bytes => (bytes > dueBytes ? progress.ChangesDue : null)?.Notify();
@@ -123,7 +122,7 @@ public sealed partial class BackupAgent(
         {
             var start = time.GetTimestamp();
             isLast = term.IsCancellationRequested;
-            _retries.Run("upload changes", LongestChangeRetry, UploadPending, cancellationToken);
+            _retries.Run("upload changes", UploadPending, cancellationToken);
             if (isLast || time.GetElapsedTime(published) > _period / 2)
             {
                 published = time.GetTimestamp();
@@ -157,11 +156,11 @@ public sealed partial class BackupAgent(
     private void UploadBases(IBackupTarget target, UploadProgress progress, CancellationToken cancellationToken)
     {
         var bases = new BaseUploader(target, replica, space, member with { Id = leadership.MemberId }, progress, monitor, time, logger);
-        for (var (nextCheck, backoff) = (TimeSpan.Zero, FirstBaseRetry); ;)
+        for (var (nextCheck, failures) = (TimeSpan.Zero, 0); ;)
         {
             progress.BaseDue.Wait(nextCheck, cancellationToken);
             BaseUploader.Listing listing = null!;
-            _retries.Run(ListObjects, LongestChangeRetry, () => listing = bases.Check(cancellationToken), cancellationToken);
+            _retries.Run(ListObjects, () => listing = bases.Check(cancellationToken), cancellationToken);
 
             // The manifest comes first, so that it names no deleted base. The retention runs even if that fails, and before the upload, because the target may be full.
             _retries.Try(WriteManifest, () => progress.Publish(cancellationToken), cancellationToken);
@@ -169,16 +168,16 @@ public sealed partial class BackupAgent(
             var (start, pause) = (time.GetTimestamp(), TimeSpan.Zero);
             if (progress.AreChangesFailing)
             {
-                nextCheck = LongestBaseRetry;
+                nextCheck = BaseRetries.Longest;
             }
             else if (_retries.Try("upload a base snapshot", () => nextCheck = bases.UploadIfDue(listing, cancellationToken), cancellationToken))
             {
                 // If the target is too slow for the writes, every base is followed by another gap. The pause keeps the store from being read continuously.
-                (pause, backoff) = (progress.IsAnchored ? TimeSpan.Zero : PausePerBaseTime * time.GetElapsedTime(start), FirstBaseRetry);
+                (pause, failures) = (progress.IsAnchored ? TimeSpan.Zero : PausePerBaseTime * time.GetElapsedTime(start), 0);
             }
             else
             {
-                (nextCheck, pause, backoff) = (TimeSpan.Zero, backoff, backoff * 2 < LongestBaseRetry ? backoff * 2 : LongestBaseRetry);
+                (nextCheck, pause) = (TimeSpan.Zero, BaseRetries.After(++failures));
             }
 
             cancellationToken.WaitHandle.WaitOne(pause);

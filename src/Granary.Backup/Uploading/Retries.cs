@@ -1,4 +1,5 @@
 using System.Collections.Concurrent;
+using Granary.Replication;
 using Microsoft.Extensions.Logging;
 
 namespace Granary.Backup.Uploading;
@@ -6,19 +7,19 @@ namespace Granary.Backup.Uploading;
 /// <summary>Runs the backup's operations, and reports their failures. No failure may reach the server, whatever its type.</summary>
 internal sealed partial class Retries(BackupMonitor monitor, TimeProvider time, ILogger logger)
 {
-    private static readonly TimeSpan FirstDelay = TimeSpan.FromMilliseconds(100);
+    private static readonly Backoff Delays = new(TimeSpan.FromMilliseconds(100), TimeSpan.FromSeconds(2));
     private static readonly TimeSpan LogInterval = TimeSpan.FromMinutes(1);
 
     // When each operation that is failing was last logged.
     private readonly ConcurrentDictionary<string, long> _logged = new();
 
-    /// <summary>Retries an operation until it succeeds, with a delay that doubles up to a maximum.</summary>
+    /// <summary>Retries an operation until it succeeds.</summary>
     /// <exception cref="OperationCanceledException">The token was canceled.</exception>
-    public void Run(string operation, TimeSpan maxDelay, Action run, CancellationToken cancellationToken)
+    public void Run(string operation, Action run, CancellationToken cancellationToken)
     {
-        for (var delay = FirstDelay; !Try(operation, run, cancellationToken); delay = delay * 2 < maxDelay ? delay * 2 : maxDelay)
+        for (var failures = 1; !Try(operation, run, cancellationToken); failures++)
         {
-            cancellationToken.WaitHandle.WaitOne(delay);
+            cancellationToken.WaitHandle.WaitOne(Delays.After(failures));
         }
     }
 

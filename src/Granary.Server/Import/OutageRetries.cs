@@ -1,4 +1,5 @@
 using Granary.Client;
+using Granary.Replication;
 using Granary.Server.Commands;
 
 namespace Granary.Server.Import;
@@ -31,43 +32,34 @@ internal sealed class OutageRetries(string address, TimeProvider time)
     /// <exception cref="GranaryException">The server returned an error, or cannot be reached for too long.</exception>
     public async Task<T> Run<T>(Func<Task<T>> call, CancellationToken cancellationToken)
     {
-        while (true)
-        {
-            try
-            {
-                var result = await call();
-                Responded();
-                return result;
-            }
-            catch (GranaryException exception) when (ConnectionFailure.IsTransient(exception) && !cancellationToken.IsCancellationRequested && HasRespondedRecently())
-            {
-                Report(exception);
-                await Task.Delay(Interval, time, cancellationToken);
-            }
-        }
+        var result = await new Backoff(Interval, Interval).Retry<T, GranaryException>(
+            call,
+            exception => ConnectionFailure.IsTransient(exception) && !cancellationToken.IsCancellationRequested && TryResume(exception),
+            time,
+            cancellationToken);
+        Responded();
+        return result;
     }
 
-    private bool HasRespondedRecently()
+    private bool TryResume(GranaryException exception)
     {
         lock (_gate)
         {
-            return _lastResponse is { } lastResponse && time.GetElapsedTime(lastResponse) < MaxOutage;
-        }
-    }
+            if (_lastResponse is not { } lastResponse || time.GetElapsedTime(lastResponse) >= MaxOutage)
+            {
+                return false;
+            }
 
-    // One lost connection fails several calls; report it once.
-    private void Report(GranaryException exception)
-    {
-        lock (_gate)
-        {
+            // One lost connection fails several calls; report it once.
             if (_lastReport is { } lastReport && time.GetElapsedTime(lastReport) < Interval)
             {
-                return;
+                return true;
             }
 
             _lastReport = time.GetTimestamp();
         }
 
         Console.Error.WriteLine($"granary: lost the connection to {address}: {exception.Message}; resuming");
+        return true;
     }
 }
