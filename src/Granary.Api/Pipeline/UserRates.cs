@@ -48,7 +48,8 @@ internal sealed class UserRates(Replica replica, Callers callers, TimeProvider t
         return new EtcdException(EtcdError.TooManyRequests);
     }
 
-    private sealed class Bucket
+    // Not TokenBucketRateLimiter: it takes no TimeProvider, and its rate is a fixed int, so every change of a limit would refill it.
+    internal sealed class Bucket
     {
         private readonly Lock _gate = new();
         private double _tokens = double.MaxValue;
