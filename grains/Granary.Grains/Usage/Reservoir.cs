@@ -18,9 +18,14 @@ internal sealed class Reservoir<T>(int capacity, long stride = 1)
     public bool TryPick(out int slot)
     {
         Interlocked.Increment(ref _seen);
-        var position = stride > 1 && Random.Shared.NextInt64(stride) != 0 ? capacity
-            : Interlocked.Increment(ref _candidates) is var candidates && candidates <= capacity ? candidates - 1
-            : Random.Shared.NextInt64(candidates);
+        slot = capacity;
+        if (stride > 1 && Random.Shared.NextInt64(stride) != 0)
+        {
+            return false;
+        }
+
+        var candidates = Interlocked.Increment(ref _candidates);
+        var position = candidates <= capacity ? candidates - 1 : Random.Shared.NextInt64(candidates);
         slot = (int)position;
         return position < capacity;
     }

@@ -1,4 +1,5 @@
 using System.Buffers.Binary;
+using Granary.Backup.Targets;
 using ZstdSharp;
 
 namespace Granary.Backup.Format;
@@ -20,32 +21,17 @@ internal sealed class FrameWriter(BackupKey? key) : IDisposable
     {
         using var protection = FrameProtection.Create(name, key);
         write(protection.Header);
-        var length = 0;
-        produce(chunk =>
-        {
-            while (!chunk.IsEmpty)
-            {
-                if (length == _content.Length)
-                {
-                    write(Frame(protection, length, isLast: false));
-                    length = 0;
-                }
-
-                var count = Math.Min(chunk.Length, _content.Length - length);
-                chunk[..count].CopyTo(_content.AsMemory(length));
-                length += count;
-                chunk = chunk[count..];
-            }
-        });
-        write(Frame(protection, length, isLast: true));
+        var content = new PartBuffer(_content);
+        produce(chunk => content.Write(chunk, () => write(Frame(protection, content.Current, isLast: false))));
+        write(Frame(protection, content.Current, isLast: true));
     }
 
     public void Dispose() => _compressor.Dispose();
 
-    private ReadOnlyMemory<byte> Frame(FrameProtection protection, int contentBytes, bool isLast)
+    private ReadOnlyMemory<byte> Frame(FrameProtection protection, ReadOnlySpan<byte> content, bool isLast)
     {
         var body = _frame.AsSpan(sizeof(uint));
-        var length = _compressor.Wrap(_content.AsSpan(0, contentBytes), body);
+        var length = _compressor.Wrap(content, body);
         var lengthWord = (uint)length | (isLast ? FrameProtection.LastFrame : 0);
         BinaryPrimitives.WriteUInt32BigEndian(_frame, lengthWord);
         protection.Protect(lengthWord, body[..length], body.Slice(length, protection.TagBytes));

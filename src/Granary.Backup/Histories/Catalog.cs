@@ -55,6 +55,34 @@ public sealed class Catalog
         return (objects, manifests);
     }
 
+    /// <summary>Returns null if the manifest is missing or damaged, and reports the damage.</summary>
+    public static Manifest? ReadManifest(
+        IBackupTarget target, string name, List<BackupProblem> problems, CancellationToken cancellationToken)
+    {
+        try
+        {
+            return Manifest.Read(target, name, cancellationToken);
+        }
+        catch (InvalidDataException exception)
+        {
+            problems.Add(new BackupProblem(name, $"is damaged: {exception.Message}. A restore does not need it"));
+            return null;
+        }
+    }
+
+    public static List<Catalog> ByCluster(List<BackupObject> objects, List<Manifest> manifests) =>
+    [
+        .. objects.Select(static one => one.ClusterId).Union(manifests.Select(static one => one.Newest.ClusterId)).Select(id =>
+            new Catalog(id, objects.FindAll(one => one.ClusterId == id), manifests.FindAll(one => one.Newest.ClusterId == id))),
+    ];
+
+    /// <summary>Replaces the objects with those of a later listing, up to this catalog's newest index.</summary>
+    public Catalog WithObjectsOf(List<BackupObject> listing)
+    {
+        var newest = _terms.Values.Max(static term => term.Index);
+        return new Catalog(_clusterId, listing.FindAll(one => one.ClusterId == _clusterId && one.Index <= newest), _manifests);
+    }
+
     /// <summary>The history of a log, given the last position of each of its known terms, newest first.</summary>
     public History HistoryOf(IReadOnlyList<LogPosition> terms) => HistoryOf(terms.FirstOrDefault(term => _terms.ContainsKey(term.LeaderId), terms[0]));
 

@@ -61,15 +61,17 @@ public sealed class BackupReader(BackupUrl url, IReadOnlyList<BackupKey> keys) :
     {
         var (objects, names) = Catalog.List(_target, "", cancellationToken);
         var problems = new List<BackupProblem>();
-        var manifests = names.Select(name => ReadManifest(name, problems, cancellationToken)).OfType<Manifest>().ToList();
-        var histories = Arrange(objects, manifests);
-        if (histories.Exists(static history => MissingObjects.Of(history).Count > 0))
+        var manifests = names.Select(name => Catalog.ReadManifest(_target, name, problems, cancellationToken)).OfType<Manifest>().ToList();
+        var catalogs = Catalog.ByCluster(objects, manifests);
+        if (catalogs.SelectMany(static catalog => catalog.Histories).Any(static history => MissingObjects.Of(history).Count > 0))
         {
             // A listing is not atomic, and may lack objects that were added while it ran. A second one has all that are older than what was seen.
-            var seen = objects.Concat(manifests.Select(static manifest => manifest.Newest)).GroupBy(static one => one.ClusterId).ToDictionary(static cluster => cluster.Key, static cluster => cluster.Max(static one => one.Index));
-            histories = Arrange(Catalog.List(_target, "", cancellationToken).Objects.FindAll(one => one.Index <= seen.GetValueOrDefault(one.ClusterId)), manifests);
+            var relisted = Catalog.List(_target, "", cancellationToken).Objects;
+            catalogs = catalogs.ConvertAll(catalog => catalog.WithObjectsOf(relisted));
         }
 
+        var histories = catalogs.SelectMany(static catalog => catalog.Histories)
+            .OrderBy(static history => history.Objects is [.., var newest] ? newest.Time : default).ToList();
         return histories.Count > 0 ? (histories, problems) : throw new BackupException($"{url} holds no backup: pass the URL that the server has as --backup-url");
     }
 
@@ -146,13 +148,6 @@ public sealed class BackupReader(BackupUrl url, IReadOnlyList<BackupKey> keys) :
 
     public void Dispose() => _target.Dispose();
 
-    private static List<History> Arrange(List<BackupObject> objects, List<Manifest> manifests) =>
-    [
-        .. objects.Concat(manifests.Select(static manifest => manifest.Newest)).Select(static one => one.ClusterId).Distinct()
-            .SelectMany(cluster => new Catalog(cluster, objects.FindAll(one => one.ClusterId == cluster), manifests.FindAll(manifest => manifest.Newest.ClusterId == cluster)).Histories)
-            .OrderBy(static history => history.Objects is [.., var newest] ? newest.Time : default),
-    ];
-
     private static IEnumerable<BackupRecord> Decode(BackupObject file, Task<ByteWriter> reading)
     {
         var rest = reading.GetAwaiter().GetResult().WrittenMemory;
@@ -183,19 +178,6 @@ public sealed class BackupReader(BackupUrl url, IReadOnlyList<BackupKey> keys) :
         catch (Exception exception) when (exception is InvalidDataException or InvalidProtocolBufferException or ArgumentOutOfRangeException)
         {
             throw new BackupDamagedException(file, $"is damaged, or was written by a newer release: {exception.Message}");
-        }
-    }
-
-    private Manifest? ReadManifest(string name, List<BackupProblem> problems, CancellationToken cancellationToken)
-    {
-        try
-        {
-            return Manifest.Read(_target, name, cancellationToken);
-        }
-        catch (InvalidDataException exception)
-        {
-            problems.Add(new BackupProblem(name, $"is damaged: {exception.Message}. A restore does not need it"));
-            return null;
         }
     }
 

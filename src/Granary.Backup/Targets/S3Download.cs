@@ -40,8 +40,7 @@ internal sealed class S3Download : Stream
     {
         for (var attempt = 1; count > 0 && _position != Length; attempt++)
         {
-            var rest = new GetObjectRequest { BucketName = _s3.Bucket, Key = _key, ByteRange = new ByteRange($"bytes={_position}-"), EtagToMatch = _version };
-            _response ??= _s3.Call(client => client.GetObjectAsync(rest, _cancellationToken), _cancellationToken);
+            _response ??= _s3.Call(client => client.GetObjectAsync(RequestForRest(), _cancellationToken), _cancellationToken);
             using var timeout = CancellationTokenSource.CreateLinkedTokenSource(_cancellationToken);
             timeout.CancelAfter(S3Connection.Timeout);
             try
@@ -75,4 +74,7 @@ internal sealed class S3Download : Stream
         _response?.Dispose();
         base.Dispose(disposing);
     }
+
+    private GetObjectRequest RequestForRest() =>
+        new() { BucketName = _s3.Bucket, Key = _key, ByteRange = new ByteRange($"bytes={_position}-"), EtagToMatch = _version };
 }

@@ -14,26 +14,12 @@ internal sealed class S3Upload(S3Connection s3, string key, byte[] buffer, Cance
     private static readonly TimeSpan AbortTimeout = TimeSpan.FromSeconds(2);
 
     private readonly List<PartETag> _parts = [];
-    private int _length;
+    private readonly PartBuffer _buffer = new(buffer);
     private string? _uploadId;
 
     public static int PartBytes(long expectedBytes) => (int)Math.Max(MinPartBytes, expectedBytes / MaxParts);
 
-    public void Write(ReadOnlyMemory<byte> chunk)
-    {
-        while (!chunk.IsEmpty)
-        {
-            if (_length == buffer.Length)
-            {
-                UploadPart();
-            }
-
-            var count = Math.Min(chunk.Length, buffer.Length - _length);
-            chunk[..count].CopyTo(buffer.AsMemory(_length));
-            _length += count;
-            chunk = chunk[count..];
-        }
-    }
+    public void Write(ReadOnlyMemory<byte> chunk) => _buffer.Write(chunk, UploadPart);
 
     public void Complete()
     {
@@ -95,11 +81,10 @@ internal sealed class S3Upload(S3Connection s3, string key, byte[] buffer, Cance
             UseChunkEncoding = false,
         };
         _parts.Add(new PartETag(number, s3.Call(client => client.UploadPartAsync(part, cancellationToken), cancellationToken).ETag));
-        _length = 0;
     }
 
     [SuppressMessage("Security", "CA5351", Justification = "Object Lock requires a checksum, and this is the one that all servers accept.")]
-    private string ContentMd5() => Convert.ToBase64String(MD5.HashData(buffer.AsSpan(0, _length)));
+    private string ContentMd5() => Convert.ToBase64String(MD5.HashData(_buffer.Current));
 
-    private MemoryStream Buffered() => new(buffer, 0, _length, writable: false);
+    private MemoryStream Buffered() => new(_buffer.Current.Array!, 0, _buffer.Current.Count, writable: false);
 }

@@ -36,7 +36,9 @@ internal sealed partial class BaseUploader(
         // Before the listing, which then includes everything up to this index.
         var uploaded = progress.UploadedIndex;
         var (objects, names) = Catalog.List(target, BackupObject.FolderOf(progress.ClusterId), cancellationToken);
-        var manifests = names.ToDictionary(static name => name, name => ReadManifest(name, cancellationToken));
+
+        // A damaged manifest protects nothing, and is deleted. Its leader, if that is still running, writes it again.
+        var manifests = names.ToDictionary(static name => name, name => Catalog.ReadManifest(target, name, [], cancellationToken));
         var catalog = new Catalog(progress.ClusterId, objects, [.. manifests.Values.OfType<Manifest>()]);
         var own = catalog.HistoryOf(_records.Terms);
         var cutoff = time.GetUtcNow() - _options.Retention;
@@ -46,7 +48,7 @@ internal sealed partial class BaseUploader(
         var bytesSinceBase = bases is [.., var last] ? own.Objects.Where(one => one.Index > last.Index).Sum(static one => one.Bytes) : 0;
         progress.SetBases(bases, reach, reachesChain: reach?.Index >= uploaded, bytesSinceBase);
         manifests.Remove(Manifest.NameOf(progress.ClusterId, progress.LeaderId));
-        return new Listing(catalog, own, bases, manifests, cutoff);
+        return new Listing(catalog, own, reach, bases, manifests, cutoff);
     }
 
     /// <summary>Uploads a base if one is due, or the chain or a new key needs one. Returns the time until the next check.</summary>
@@ -57,7 +59,7 @@ internal sealed partial class BaseUploader(
         if (newest is null || !progress.IsAnchored || progress.HasOutgrownBase || !_isKeyCurrent
             || (UntilDue(newest) <= TimeSpan.Zero && replica.State.AppliedIndex > newest.Index))
         {
-            var reach = listing.Own.Windows is [.., var window] ? window.Last : null;
+            var reach = listing.Reach;
             var hasLoss = listing.Own.ExpectedIndex > (reach?.Index ?? 0);
             newest = Upload(hasLoss, out var closesGap, cancellationToken);
             _isKeyCurrent = true;
@@ -80,7 +82,7 @@ internal sealed partial class BaseUploader(
     public void DeleteExpired(Listing listing, CancellationToken cancellationToken)
     {
         // A predecessor may in fact be the original of this log, and still running. It gets time to show that with an upload.
-        var (catalog, own, _, manifests, cutoff) = listing;
+        var (catalog, own, _, _, manifests, cutoff) = listing;
         var settled = time.GetUtcNow() - (_options.Retention < LongestCheckInterval ? _options.Retention : LongestCheckInterval);
         var isObsolete = manifests.ToLookup(pair => pair.Value is null || Retention.IsSuperseded(pair.Value, own, settled));
         target.Delete(isObsolete[true].Select(static pair => pair.Key), cancellationToken);
@@ -108,19 +110,6 @@ internal sealed partial class BaseUploader(
 
     [LoggerMessage(4, LogLevel.Warning, "The backup has a gap: points after {Last} and before revision {Revision} cannot be restored. {Reason}")]
     private static partial void LogGap(ILogger logger, string last, long revision, string reason);
-
-    // A damaged manifest protects nothing, and is deleted. Its leader, if that is still running, writes it again.
-    private Manifest? ReadManifest(string name, CancellationToken cancellationToken)
-    {
-        try
-        {
-            return Manifest.Read(target, name, cancellationToken);
-        }
-        catch (InvalidDataException)
-        {
-            return null;
-        }
-    }
 
     // The change files count too: a leader with another key may have stopped before it uploaded its base.
     private bool HasOnlyCurrentKey(History history, BackupObject newest, CancellationToken cancellationToken) =>
@@ -180,8 +169,11 @@ internal sealed partial class BaseUploader(
     /// <summary>What a listing has found.</summary>
     /// <param name="Catalog">All histories with the cluster's ID.</param>
     /// <param name="Own">The history of this log.</param>
+    /// <param name="Reach">Its newest restorable point; null if it has none.</param>
     /// <param name="Bases">Its bases that the retention keeps, oldest first.</param>
     /// <param name="Manifests">The manifests of other leaders by name; null for a damaged one.</param>
     /// <param name="Cutoff">The oldest time that must stay restorable.</param>
-    internal sealed record Listing(Catalog Catalog, History Own, List<BackupObject> Bases, Dictionary<string, Manifest?> Manifests, DateTimeOffset Cutoff);
+    internal sealed record Listing(
+        Catalog Catalog, History Own, RestorePoint? Reach, List<BackupObject> Bases, Dictionary<string, Manifest?> Manifests,
+        DateTimeOffset Cutoff);
 }

@@ -1,6 +1,7 @@
 import { call } from '../api/client';
 import { duration, number } from '../ui/format';
 import { usePolled } from '../ui/load';
+import { FactList } from './FactList';
 
 // BackupStatusResponse of protos/granary/backup.proto. The gateway omits default values.
 interface BackupStatus {
@@ -48,14 +49,7 @@ function Facts({ status }: { status: BackupStatus }) {
           The backup {text}
         </p>
       ))}
-      <dl class="facts wide">
-        {facts.map(([name, fact]) => (
-          <div key={name}>
-            <dt>{name}</dt>
-            <dd>{fact}</dd>
-          </div>
-        ))}
-      </dl>
+      <FactList facts={facts} />
     </>
   );
 }

@@ -10,6 +10,7 @@ import { perform } from '../ui/perform';
 import { link } from '../ui/route';
 import { useStore } from '../ui/store';
 import { Backup } from './Backup';
+import { FactList } from './FactList';
 import { HealthLine } from './HealthLine';
 import { isWitness, responds, type Lags } from './members';
 import { Upkeep } from './Upkeep';
@@ -225,14 +226,7 @@ function ThisServer({ status }: { status: Status }) {
     <section aria-labelledby="here">
       <h3 id="here">This server</h3>
       <p class="quiet">These statistics describe the server that serves this page. Each member has its own console.</p>
-      <dl class="facts wide">
-        {facts.map(([name, fact]) => (
-          <div key={name}>
-            <dt>{name}</dt>
-            <dd>{fact}</dd>
-          </div>
-        ))}
-      </dl>
+      <FactList facts={facts} />
       {quota > 0 ? (
         <label class="field">
           <span>
