@@ -19,15 +19,17 @@ internal sealed class PatroniNode : IAsyncDisposable
         _http = new HttpClient { BaseAddress = new Uri($"http://127.0.0.1:{_port}"), Timeout = TimeSpan.FromSeconds(10) };
     }
 
+    public string ConfigurationFile => Path.Combine(_home, "patroni.yml");
+
     /// <param name="name">The node's name.</param>
-    /// <param name="stores">The hosts and ports that Patroni uses as etcd.</param>
+    /// <param name="settings">The scope and the store, in YAML.</param>
     /// <param name="cancellationToken">A token that cancels the operation.</param>
-    public static async Task<PatroniNode> Start(string name, IEnumerable<string> stores, CancellationToken cancellationToken)
+    public static async Task<PatroniNode> Start(string name, string settings, CancellationToken cancellationToken)
     {
         var node = new PatroniNode(name);
         try
         {
-            await node.Begin(stores, cancellationToken);
+            await node.Begin(settings, cancellationToken);
             return node;
         }
         catch
@@ -95,19 +97,17 @@ internal sealed class PatroniNode : IAsyncDisposable
 
     private string DataDirectory => Path.Combine(_home, "data");
 
-    private async Task Begin(IEnumerable<string> stores, CancellationToken cancellationToken)
+    private async Task Begin(string settings, CancellationToken cancellationToken)
     {
         var programs = await Repository.Tool("get-postgres", cancellationToken);
         var patroni = await Repository.Tool("get-patroni", cancellationToken);
-        var configuration = Path.Combine(_home, "patroni.yml");
 
         await File.WriteAllTextAsync(
-            configuration,
+            ConfigurationFile,
             $$$"""
-            scope: shop
+            {{{settings}}}
             name: {{{_name}}}
             restapi: {listen: "127.0.0.1:{{{_port}}}", connect_address: "127.0.0.1:{{{_port}}}"}
-            etcd3: {hosts: [{{{string.Join(", ", stores.Select(static store => $"\"{store}\""))}}}]}
             bootstrap:
               dcs: {ttl: 30, loop_wait: 1, retry_timeout: 14}
               initdb: [{encoding: UTF8}, {locale: C}, no-sync]
@@ -123,6 +123,6 @@ internal sealed class PatroniNode : IAsyncDisposable
             """,
             cancellationToken);
         await Unprivileged.Own(_home, cancellationToken);
-        _patroni = new Daemon(Unprivileged.Start(patroni, [configuration], ("HOME", _home)));
+        _patroni = new Daemon(Unprivileged.Start(patroni, [ConfigurationFile], ("HOME", _home)));
     }
 }

@@ -1,6 +1,6 @@
 namespace Granary.Integration.Tests.Patroni;
 
-/// <summary>Debian's Patroni manages a PostgreSQL primary and standby, using a three-member cluster as its store.</summary>
+/// <summary>Debian's Patroni manages a PostgreSQL primary and standby, on three members that are set up as in the guide.</summary>
 public sealed class PatroniTests : IntegrationTest
 {
     [Theory]
@@ -8,12 +8,14 @@ public sealed class PatroniTests : IntegrationTest
     [InlineData(ClusterEngine.Postgres)]
     public async Task A_standby_takes_over_when_the_primary_dies_and_not_when_a_silo_does(ClusterEngine engine)
     {
+        using var guide = new PatroniGuide();
         await using var silos = await MemberGroup.Start(Product.Granary, engine, 3, Stop);
-        var stores = silos.Servers.Select(static silo => silo.Endpoint).ToList();
-        await using var one = await PatroniNode.Start("one", stores, Stop);
+        await guide.SetUp(silos, Stop);
+        await using var one = await PatroniNode.Start("one", guide.Settings, Stop);
         await one.Becomes("primary", 1, Stop);
-        await using var two = await PatroniNode.Start("two", stores, Stop);
+        await using var two = await PatroniNode.Start("two", guide.Settings, Stop);
         await two.Becomes("replica", 1, Stop);
+        Assert.Matches(@"\| one .* Leader .*\n\| two .* Replica .*\n.*\none$", await guide.Check(two, Stop));
         await one.Execute("CREATE TABLE orders AS SELECT 1 AS number", Stop);
         await Eventually.Holds("the standby has the table", async () => await two.Execute("SELECT count(*) FROM pg_tables WHERE tablename = 'orders'", Stop) is 1L, Generous, Stop);
 
@@ -32,6 +34,7 @@ public sealed class PatroniTests : IntegrationTest
         Assert.Equal(3L, await two.Execute("SELECT count(*) FROM orders", Stop));
     }
 
-    private static async Task<string> Status(Server silo) => (await Tool.Etcdctl(silo, Stop, "get", "/service/shop/status", "--write-out=fields")).Output
+    private static async Task<string> Status(Server silo) =>
+        (await Tool.Etcdctl(silo, Stop, "--user=patroni:PASSWORD", "get", "/service/shop/status", "--write-out=fields")).Output
         .Split('\n').SingleOrDefault(static line => line.Contains("ModRevision", StringComparison.Ordinal)) ?? "";
 }

@@ -1,0 +1,22 @@
+namespace Granary.Conformance.Tests;
+
+/// <summary>The Python and Node.js examples work as written.</summary>
+public sealed class ClientGuideTests
+{
+    [Fact]
+    public async Task The_examples_print_what_the_guide_shows()
+    {
+        var stop = TestContext.Current.CancellationToken;
+        var page = new ManualPage("guides/python-and-node.md");
+        var (python, modules) = (await Repository.Tool("get-etcd3gw", stop), await Repository.Tool("get-npm-etcd3", stop));
+        await using var server = await Server.Start(Product.Granary, stop, "--engine=memory");
+        using var deadline = CancellationTokenSource.CreateLinkedTokenSource(stop);
+        deadline.CancelAfter(TimeSpan.FromSeconds(60));
+        foreach (var (heading, program) in new[] { ("Python", python), ("Node.js", "node") })
+        {
+            var example = page.CodeUnder(heading).Replace("2379", $"{new Uri(server.Address).Port}", StringComparison.Ordinal);
+            var run = await Tool.End(Tool.Start(program, ["-"], ("NODE_PATH", modules)), deadline.Token, example);
+            Assert.True(run.ExitCode == 0 && run.Output == page.CodeUnder("Output"), $"{heading}: {run.All}");
+        }
+    }
+}
