@@ -1,0 +1,94 @@
+using Granary.Protos;
+using Granary.Replication.Engines;
+using Granary.Replication.Postgres;
+using Granary.Replication.Roles;
+using Granary.Storage.Copies;
+using Granary.Storage.Replicas;
+using Granary.Storage.Stores;
+using Granary.Storage.Stores.Rocks;
+using Granary.TestSupport;
+using Microsoft.Extensions.Logging.Abstractions;
+
+namespace Granary.Replication.Tests.Postgres;
+
+/// <summary>A replica can resume from any base snapshot that is still retained, and from no other.</summary>
+public sealed class BaseSnapshotTests : IDisposable
+{
+    private static readonly string Value = new('v', 100_000);
+
+    private readonly string _directory = Directory.CreateTempSubdirectory("granary-base-").FullName;
+    private readonly List<IStore> _stores = [];
+    private readonly List<Replica> _replicas = [];
+
+    private static CancellationToken Stop => TestContext.Current.CancellationToken;
+
+    [Fact]
+    public async Task A_replica_resumes_from_the_oldest_retained_snapshot_and_an_older_one_is_rebuilt()
+    {
+        await using var postgres = await PostgresServer.Start(Stop);
+        await using var server = Server.NotStarted(
+            Product.Granary, "--engine=postgres", $"--postgres={postgres.ConnectionString()}", "--postgres-snapshot-bytes=500000");
+        await server.StartAgain(Stop);
+        using var database = PostgresStart.Open(new PostgresOptions { ConnectionString = postgres.ConnectionString() }, NullLogger.Instance, Stop);
+        var before = await SeededBehind(0);
+        var at = await SeededBehind(StateOf(before).AppliedIndex);
+        var (leftBefore, leftAt) = (StateOf(before).AppliedIndex, StateOf(at).AppliedIndex);
+        Assert.True(leftBefore < leftAt);
+        await PutUntil(async () => await Scalar("SELECT min(index) FROM granary.snapshot") >= leftAt);
+        await Eventually.Holds("older records are gone", async () => await Scalar("SELECT min(index) FROM granary.log") > leftBefore, TimeSpan.FromSeconds(60), Stop);
+
+        // No more writes happen after this.
+        await server.Stop(Stop);
+        var last = await Scalar("SELECT max(index) FROM granary.log");
+        PostgresStart.Seed(database, at, fromScratch: false, NullLogger.Instance, Stop);
+        Assert.Equal(leftAt, StateOf(at).AppliedIndex);
+        Assert.Equal(last, CaughtUp(at));
+
+        Assert.Throws<ReplicaTooOldException>(() => CaughtUp(before));
+        PostgresStart.Seed(database, before, fromScratch: true, NullLogger.Instance, Stop);
+        Assert.Equal(last, CaughtUp(before));
+
+        // A store with the first snapshot after a record, and nothing later.
+        async Task<IStore> SeededBehind(long index)
+        {
+            await PutUntil(async () => await Scalar("SELECT coalesce(max(index), 0) FROM granary.snapshot") > index);
+            var store = new RocksStore(new RocksStoreOptions { Directory = Path.Combine(_directory, $"{_stores.Count}"), MemoryBytes = 12 << 20 });
+            _stores.Add(store);
+            PostgresStart.Seed(database, store, fromScratch: false, NullLogger.Instance, Stop);
+            return store;
+        }
+
+        async Task PutUntil(Func<Task<bool>> isEnough)
+        {
+            var kv = new KV.KVClient(server.Channel);
+            for (var i = 0; !await isEnough(); i++)
+            {
+                await kv.PutAsync(
+                    new PutRequest { Key = Google.Protobuf.ByteString.CopyFromUtf8($"k{i % 7}"), Value = Google.Protobuf.ByteString.CopyFromUtf8($"{i}{Value}") },
+                    cancellationToken: Stop);
+            }
+        }
+
+        async Task<long> Scalar(string sql) => (long)(await postgres.Execute(sql, Stop))!;
+
+        long CaughtUp(IStore store)
+        {
+            var replica = new Replica(store);
+            _replicas.Add(replica);
+            var follower = new Follower(replica, NullLogger.Instance, Stop);
+            follower.Begin();
+            PostgresStart.CatchUp(database, follower, NullLogger.Instance, Stop);
+            return follower.AppliedIndex;
+        }
+    }
+
+    public void Dispose()
+    {
+        // The store stays open as long as a replica uses it.
+        _replicas.ForEach(static replica => replica.Dispose());
+        _stores.ForEach(static store => store.Dispose());
+        Directory.Delete(_directory, recursive: true);
+    }
+
+    private static ReplicaState StateOf(IStore store) => ReplicaCopy.StateOf(store)!;
+}

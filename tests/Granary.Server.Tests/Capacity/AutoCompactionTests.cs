@@ -1,0 +1,104 @@
+using Google.Protobuf;
+using Granary.Grains.Maintenance;
+using Granary.Protos;
+using Granary.Replication.Roles;
+using Granary.TestSupport;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Logging.Abstractions;
+using Microsoft.Extensions.Time.Testing;
+
+namespace Granary.Server.Tests.Capacity;
+
+/// <summary>When and to which revision a server compacts automatically, on a fake clock.</summary>
+public sealed class AutoCompactionTests
+{
+    private static readonly TimeSpan Generous = TimeSpan.FromSeconds(60);
+
+    private static CancellationToken Stop => TestContext.Current.CancellationToken;
+
+    [Fact]
+    public async Task By_time_the_history_of_the_last_period_stays()
+    {
+        await using var server = await InProcessServer.Start(Stop);
+        var clock = new CountedTime();
+        using var compaction = Start(server, clock, new AutoCompactionOptions { RetentionPeriod = TimeSpan.FromHours(2) });
+        await clock.FirstWait(compaction.StartAsync);
+
+        // The revision is sampled every six minutes. Revision 2 + i is current from sample i on.
+        for (var i = 0; i < 20; i++)
+        {
+            Assert.Equal(-1, server.Replica.State.CompactedRevision);
+            await server.Kv.PutAsync(new PutRequest { Key = ByteString.CopyFromUtf8("k") }, cancellationToken: Stop);
+            await clock.Tick(TimeSpan.FromMinutes(6));
+        }
+
+        // Two hours ago the revision was 1. An hour later, the target is the revision of two hours before that.
+        await Compacted(server, 1);
+        for (var i = 0; i < 9; i++)
+        {
+            await clock.Tick(TimeSpan.FromMinutes(6));
+            Assert.Equal(1, server.Replica.State.CompactedRevision);
+        }
+
+        await clock.Tick(TimeSpan.FromMinutes(6));
+        await Compacted(server, 11);
+        await compaction.StopAsync(Stop);
+    }
+
+    [Fact]
+    public async Task By_number_the_last_revisions_stay()
+    {
+        await using var server = await InProcessServer.Start(Stop);
+        var clock = new CountedTime();
+        using var compaction = Start(server, clock, new AutoCompactionOptions { RetentionRevisions = 10 });
+        await clock.FirstWait(compaction.StartAsync);
+        await clock.Tick(TimeSpan.FromMinutes(5));
+        Assert.Equal(-1, server.Replica.State.CompactedRevision);
+        for (var i = 0; i < 30; i++)
+        {
+            await server.Kv.PutAsync(new PutRequest { Key = ByteString.CopyFromUtf8("k") }, cancellationToken: Stop);
+        }
+
+        clock.Advance(TimeSpan.FromMinutes(4));
+        Assert.Equal(-1, server.Replica.State.CompactedRevision);
+        await clock.Tick(TimeSpan.FromMinutes(1));
+        await Compacted(server, 21);
+        await compaction.StopAsync(Stop);
+    }
+
+    private static AutoCompaction Start(InProcessServer server, TimeProvider clock, AutoCompactionOptions options) =>
+        new(server.Replica, server.Services.GetRequiredService<ILeadership>(), server.Services.GetRequiredService<IGrainFactory>(), options, clock, NullLogger<AutoCompaction>.Instance);
+
+    private static Task Compacted(InProcessServer server, long revision) => Eventually.Holds(
+        $"it is compacted to {revision}", () => Task.FromResult(server.Replica.State.CompactedRevision == revision), Generous, Stop);
+
+    /// <summary>A fake clock that detects when the service starts its next wait.</summary>
+    private sealed class CountedTime : FakeTimeProvider
+    {
+        private int _waits;
+
+        public override ITimer CreateTimer(TimerCallback callback, object? state, TimeSpan dueTime, TimeSpan period)
+        {
+            var timer = base.CreateTimer(callback, state, dueTime, period);
+            Interlocked.Increment(ref _waits);
+            return timer;
+        }
+
+        /// <summary>Starts the service, and returns when its first wait has begun. A service starts its work on another thread.</summary>
+        public Task FirstWait(Func<CancellationToken, Task> start) => NextWait(() => start(Stop));
+
+        /// <summary>Advances to the end of a wait, and returns when the due work is done and the next wait has begun.</summary>
+        public Task Tick(TimeSpan by) => NextWait(() =>
+        {
+            Advance(by);
+            return Task.CompletedTask;
+        });
+
+        private async Task NextWait(Func<Task> cause)
+        {
+            var before = Volatile.Read(ref _waits);
+            await cause();
+            await Eventually.Holds("it waits again", () => Task.FromResult(Volatile.Read(ref _waits) > before), Generous, Stop);
+        }
+    }
+}

@@ -1,0 +1,127 @@
+using Google.Protobuf;
+using Granary.Api.Usage;
+using Granary.Client;
+using Granary.Protos;
+using Granary.Protos.Admin;
+using Granary.TestSupport;
+
+namespace Granary.Server.Tests.Capacity;
+
+/// <summary>The usage report.</summary>
+public sealed class UsageTests
+{
+    private static CancellationToken Stop => TestContext.Current.CancellationToken;
+
+    [Fact]
+    public async Task A_small_store_is_reported_exactly_at_any_depth_also_after_a_new_scan()
+    {
+        await using var server = await Start();
+        using var client = new GranaryClient(server.Address);
+        foreach (var (key, bytes) in new[] { ("/a/x/1", 10), ("/a/x/1", 2000), ("/a/x/1", 4), ("/a/2", 6), ("/b/y/1", 1), ("/gone/1", 3) })
+        {
+            await client.PutAsync(key, new byte[bytes], cancellationToken: Stop);
+        }
+
+        await client.DeleteAsync("/gone/1", cancellationToken: Stop);
+        using var watch = new Watch.WatchClient(server.Channel).Watch(cancellationToken: Stop);
+        await watch.RequestStream.WriteAsync(new WatchRequest { CreateRequest = new WatchCreateRequest { Key = ByteString.CopyFromUtf8("/b/y/1") } }, Stop);
+        await watch.ResponseStream.MoveNext(Stop);
+
+        string[] top = ["/a/ 2 20 2022 0", "/gone/ 0 0 10 0", "/b/ 1 7 0 1"];
+        Assert.Equal(top, await Rows(client, ""));
+        Assert.Equal(["/a/x/ 1 10 2022 0", "/a/ 1 10 0 0"], await Rows(client, "/a/"));
+        server.Replica.Sizes.Scan(Stop);
+        Assert.Equal(top, await Rows(client, ""));
+        Assert.StartsWith("\"/a/x/\" (about 10 bytes live and 2022 of history)", LargestPrefixes.Describe(server.Replica.Sizes), StringComparison.Ordinal);
+
+        await server.Kv.CompactAsync(new CompactionRequest { Revision = server.Replica.State.Revision }, cancellationToken: Stop);
+        Assert.Equal(["/a/ 2 20 0 0", "/b/ 1 7 0 1"], (await Rows(client, "")).Take(2));
+    }
+
+    [Fact]
+    public async Task A_large_prefix_is_estimated_and_a_small_one_after_it_is_counted()
+    {
+        await using var server = await Start();
+        using var client = new GranaryClient(server.Address);
+        await Keyspaces.Fill(server.Kv, "big/", 80_000);
+        await client.PutAsync("small/1", "v", cancellationToken: Stop);
+        var usage = await client.Administration.Keyspace.GetUsageAsync(cancellationToken: Stop);
+
+        // The standard error is below 1 %.
+        Assert.InRange(usage.Prefixes[0].Keys, 72_000, 88_000);
+        Assert.InRange(usage.Prefixes[0].LiveBytes, 72_000 * 20, 88_000 * 20);
+        Assert.True(usage.Prefixes[0].LiveEstimated && usage.Total.LiveEstimated);
+        Assert.Equal((1, 8, false), (usage.Prefixes[1].Keys, usage.Prefixes[1].LiveBytes, usage.Prefixes[1].LiveEstimated));
+    }
+
+    [Fact]
+    public async Task A_user_sees_only_readable_keys_and_own_requests()
+    {
+        await using var server = await Start();
+        using var root = await Tenants.Enable(server, "a/mine/");
+        using var ann = Tenants.LogIn(server, "ann");
+        await root.Administration.Keyspace.SetQuotaAsync("a/", maxKeys: 10, cancellationToken: Stop);
+        await Eventually.Holds(
+            "both users' requests are in the window",
+            async () =>
+            {
+                await root.PutAsync("a/secret", "v", cancellationToken: Stop);
+                await ann.PutAsync("a/mine/1", "v", cancellationToken: Stop);
+                var own = await ann.Administration.Keyspace.GetUsageAsync(cancellationToken: Stop);
+                Assert.Equal((1, 9), (own.Total.Keys, own.Total.LiveBytes));
+                Assert.All(own.HotKeys, key => Assert.Equal("a/mine/1", key.Key.ToStringUtf8()));
+                Assert.Equal("ann", Assert.Single(own.Users).Name);
+                return await root.Administration.Keyspace.GetUsageAsync(cancellationToken: Stop) is { HotKeys.Count: 2, Users.Count: 2, Addresses: [{ Name: "127.0.0.1" }] };
+            },
+            TimeSpan.FromMinutes(1),
+            Stop);
+        Assert.Empty(await ann.Administration.Keyspace.ListLimitsAsync(Stop));
+    }
+
+    [Fact]
+    public async Task Overwrites_that_change_a_values_size_keep_the_estimates_close()
+    {
+        await using var server = await Start();
+        foreach (var bytes in (int[])[400, 10, 200])
+        {
+            foreach (var part in Enumerable.Range(100_000, 40_000).Chunk(128))
+            {
+                var puts = part.Select(number => new RequestOp { RequestPut = new PutRequest { Key = ByteString.CopyFromUtf8($"{number}"), Value = ByteString.CopyFrom(new byte[bytes]) } });
+                await server.Kv.TxnAsync(new TxnRequest { Success = { puts } }, cancellationToken: Stop);
+            }
+
+            Assert.InRange(server.Replica.Sizes.LiveBytes / (40_000 * (6 + bytes)), 0.95, 1.05);
+        }
+    }
+
+    [Fact]
+    [Trait(Tier.Name, Tier.Full)]
+    public async Task The_log_line_of_the_nospace_alarm_names_the_largest_prefix()
+    {
+        await using var server = await Granary.TestSupport.Server.Start(Product.Granary, Stop, "--quota-backend-bytes=8MiB");
+        using var client = new GranaryClient(server.Address);
+        var full = await Assert.ThrowsAnyAsync<GranaryException>(async () =>
+        {
+            for (var i = 0; i < 1000; i++)
+            {
+                await client.PutAsync($"/big/{i}", System.Security.Cryptography.RandomNumberGenerator.GetBytes(100_000), cancellationToken: Stop);
+            }
+        });
+        Assert.Contains("space exceeded", full.Message, StringComparison.Ordinal);
+        await Eventually.Holds("the log names the prefix", () => Task.FromResult(server.Log.Contains("\"/big/\" (about ", StringComparison.Ordinal)), TimeSpan.FromMinutes(1), Stop);
+    }
+
+    private static async Task<InProcessServer> Start()
+    {
+        var server = await InProcessServer.Start(Stop, options => options with { BcryptCost = 4 });
+        await Eventually.Holds("the store is scanned", () => Task.FromResult(server.Replica.Sizes.IsComplete), TimeSpan.FromMinutes(1), Stop);
+        return server;
+    }
+
+    private static async Task<string[]> Rows(GranaryClient client, string prefix)
+    {
+        var usage = await client.Administration.Keyspace.GetUsageAsync(new UsageRequest { Prefix = ByteString.CopyFromUtf8(prefix) }, Stop);
+        Assert.All(usage.Prefixes, row => Assert.False(row.LiveEstimated || row.HistoryEstimated));
+        return [.. usage.Prefixes.Select(row => $"{row.Prefix.ToStringUtf8()} {row.Keys} {row.LiveBytes} {row.HistoryBytes} {row.Watchers}")];
+    }
+}

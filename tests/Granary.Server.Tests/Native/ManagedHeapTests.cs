@@ -1,0 +1,34 @@
+using Granary.TestSupport;
+
+namespace Granary.Server.Tests.Native;
+
+/// <summary>The native server embeds its generation 0 budget, and the environment overrides it.</summary>
+[Trait(Tier.Name, Tier.Native)]
+public sealed class ManagedHeapTests
+{
+    private static CancellationToken Stop => TestContext.Current.CancellationToken;
+
+    [Fact]
+    public async Task The_environment_sets_the_budget() => Assert.Contains($"budget is {32 << 20} bytes", await LogOfStart("2000000"), StringComparison.Ordinal);
+
+    [Fact]
+    public async Task The_native_server_has_a_budget_of_16_MiB()
+    {
+        // On the runtime, the default depends on the CPU's caches.
+        var isNative = !File.Exists(GranaryProgram.UnderTest + ".dll");
+        Assert.Matches(isNative ? $"budget is {16 << 20} bytes" : @"budget is \d+ bytes", await LogOfStart(gen0Size: null));
+    }
+
+    private static async Task<string> LogOfStart(string? gen0Size)
+    {
+        await using var server = TestSupport.Server.NotStarted(Product.Granary, "--engine=memory", "--log-level=debug");
+        if (gen0Size is not null)
+        {
+            server.Variables["DOTNET_GCgen0size"] = gen0Size;
+        }
+
+        await server.StartAgain(Stop);
+        await Eventually.Holds("the start is logged", () => Task.FromResult(server.Log.Contains("ready to serve", StringComparison.Ordinal)), TimeSpan.FromSeconds(60), Stop);
+        return server.Log;
+    }
+}

@@ -1,0 +1,211 @@
+using System.Diagnostics;
+using Google.Protobuf;
+using Granary.Client;
+using Granary.Protos;
+using Granary.Protos.Concurrency;
+using Granary.TestSupport;
+using Microsoft.Extensions.DependencyInjection;
+using static Granary.Server.Tests.Observability.TraceReceiver;
+
+namespace Granary.Server.Tests.Observability;
+
+/// <summary>Which spans a request has, as an OTLP receiver gets them.</summary>
+[Collection(AloneInProcess.Name)]
+public sealed class TraceTests
+{
+    private const string Put = "etcdserverpb.KV/Put";
+    private const string Range = "etcdserverpb.KV/Range";
+
+    private static readonly ByteString Key = ByteString.CopyFromUtf8("k");
+
+    private static CancellationToken Stop => TestContext.Current.CancellationToken;
+
+    [Fact]
+    public async Task A_request_on_the_leader_shows_only_the_grain_calls_that_it_makes()
+    {
+        await using var receiver = await Start();
+        await using var server = await receiver.StartServer();
+        await receiver.AssertTree(headers => server.Kv.PutAsync(new PutRequest { Key = Key }, headers, cancellationToken: Stop).ResponseAsync, [$"{Put} < client", .. Write(Put)]);
+        await receiver.AssertTree(
+            headers => server.Kv.RangeAsync(new RangeRequest { Key = Key }, headers, cancellationToken: Stop).ResponseAsync, $"{Range} < client", $"evaluate < {Range}");
+        await receiver.AssertTree(
+            headers => server.Kv.RangeAsync(new RangeRequest { Key = Key, RangeEnd = ByteString.CopyFromUtf8("l") }, headers, cancellationToken: Stop).ResponseAsync,
+            $"{Range} < client",
+            $"IKeyRangeReaderGrain/Range < {Range}",
+            "evaluate < IKeyRangeReaderGrain/Range");
+
+        var txn = new TxnRequest { Success = { new RequestOp { RequestPut = new PutRequest { Key = Key } } } };
+        await receiver.AssertTree(headers => server.Kv.TxnAsync(txn, headers, cancellationToken: Stop).ResponseAsync, ["etcdserverpb.KV/Txn < client", .. Write("etcdserverpb.KV/Txn")]);
+    }
+
+    [Fact]
+    public async Task A_request_on_a_follower_is_one_trace_across_two_members()
+    {
+        await using var receiver = await Start();
+        await using var database = await PostgresServer.Start(Stop);
+        await using var leader = await StartMember("leader");
+        await using var follower = await StartMember("follower");
+        var kv = new KV.KVClient(follower.Channel);
+        await kv.PutAsync(new PutRequest { Key = Key }, cancellationToken: Stop);
+
+        await receiver.AssertTree(
+            headers => kv.PutAsync(new PutRequest { Key = Key }, headers, cancellationToken: Stop).ResponseAsync,
+            [$"{Put} < client", $"IKeyRangeGrain/Put < {Put}", $"wait for local apply < {Put}", .. Write("IKeyRangeGrain/Put")]);
+        string Of(string name) => receiver.Instances[receiver.Spans.Last(span => span.Name == name).SpanId];
+        Assert.Equal(("follower", "follower", "leader", "leader", "leader"), (Of(Put), Of("IKeyRangeGrain/Put"), Of("write"), Of("commit"), Of("apply")));
+
+        var read = ActivityTraceId.CreateRandom();
+        await kv.RangeAsync(new RangeRequest { Key = Key }, Sampled(read), cancellationToken: Stop);
+        Assert.Equal((await receiver.Await(read, Range)).SpanId, (await receiver.Await(read, "read barrier")).ParentSpanId);
+
+        Task<TestSupport.Server> StartMember(string instance) => TestSupport.Server.Start(
+            Product.Granary,
+            Stop,
+            "--engine=postgres",
+            "--election-timeout=20000",
+            $"--postgres={database.ConnectionString()}",
+            "--enable-distributed-tracing",
+            $"--distributed-tracing-address={receiver.Address}",
+            $"--distributed-tracing-instance-id={instance}");
+    }
+
+    [Fact]
+    public async Task A_commit_links_to_the_requests_of_its_batch()
+    {
+        await using var receiver = await Start();
+        await using var server = await receiver.StartServer();
+        var latch = server.Latches.Open(TimeSpan.FromMinutes(5));
+        using var counters = new Counters(server);
+        await server.Writer().Latch(latch, Stop);
+        ActivityTraceId[] traces = [ActivityTraceId.CreateRandom(), ActivityTraceId.CreateRandom()];
+        var calls = traces.Select(trace => server.Kv.PutAsync(new PutRequest { Key = Key }, Sampled(trace), cancellationToken: Stop).ResponseAsync).ToList();
+        await Eventually.Holds("both wait", () => Task.FromResult(counters["granary.writes.queued"] == 2), TimeSpan.FromSeconds(30), Stop);
+        await server.Writer().Release(latch);
+        await Task.WhenAll(calls);
+
+        await Eventually.Holds("the commit arrived", () => Task.FromResult(receiver.Spans.Any(span => span.Name == "commit")), TimeSpan.FromSeconds(60), Stop);
+        var commit = Assert.Single(receiver.Spans, span => span.Name == "commit");
+        Assert.Equal(traces.Select(trace => trace.ToString()).Order(), commit.Links.Select(link => Convert.ToHexStringLower(link.TraceId.Span)).Order());
+        Assert.Equal("2", Tag(await receiver.Await(traces[1], "write"), "granary.batch.writes"));
+    }
+
+    [Fact]
+    public async Task The_delivery_of_an_event_links_to_its_commit()
+    {
+        await using var receiver = await Start();
+        await using var server = await receiver.StartServer();
+        using var watch = new Watch.WatchClient(server.Channel).Watch(cancellationToken: Stop);
+        await watch.RequestStream.WriteAsync(new WatchRequest { CreateRequest = new WatchCreateRequest { Key = Key } }, Stop);
+        Assert.True(await watch.ResponseStream.MoveNext(Stop) && watch.ResponseStream.Current.Created);
+
+        await receiver.AssertTree(
+            headers => server.Kv.PutAsync(new PutRequest { Key = Key }, headers, cancellationToken: Stop).ResponseAsync, [$"{Put} < client", .. Write(Put), "watch delivery < commit"]);
+        var delivery = Assert.Single(receiver.Spans, span => span.Name == "watch delivery");
+        var commit = Assert.Single(receiver.Spans, span => span.Name == "commit");
+        Assert.Equal(commit.SpanId, Assert.Single(delivery.Links).SpanId);
+    }
+
+    [Fact]
+    public async Task Lease_requests_show_their_grain_calls_and_an_expiry_is_a_trace_of_its_own()
+    {
+        const string Service = "etcdserverpb.Lease";
+        await using var receiver = await Start();
+        await using var server = await receiver.StartServer(samplesPerMillion: 1_000_000);
+        var leases = new Lease.LeaseClient(server.Channel);
+        await receiver.AssertTree(
+            headers => leases.LeaseGrantAsync(new LeaseGrantRequest { ID = 1, TTL = 600 }, headers, cancellationToken: Stop).ResponseAsync,
+            [$"{Service}/LeaseGrant < client", $"ILeaseGrain/Grant < {Service}/LeaseGrant", .. Write("ILeaseGrain/Grant")]);
+        await receiver.AssertTree(
+            headers => leases.LeaseRevokeAsync(new LeaseRevokeRequest { ID = 1 }, headers, cancellationToken: Stop).ResponseAsync,
+            [$"{Service}/LeaseRevoke < client", $"ILeaseGrain/Revoke < {Service}/LeaseRevoke", .. Write("ILeaseGrain/Revoke")]);
+        await receiver.AssertTree(
+            async headers =>
+            {
+                using var stream = leases.LeaseKeepAlive(headers, cancellationToken: Stop);
+                await stream.RequestStream.WriteAsync(new LeaseKeepAliveRequest { ID = 1 }, Stop);
+                await stream.RequestStream.CompleteAsync();
+                Assert.True(await stream.ResponseStream.MoveNext(Stop));
+                Assert.False(await stream.ResponseStream.MoveNext(Stop));
+            },
+            $"{Service}/LeaseKeepAlive < client",
+            $"ILeaseGrain/KeepAlive < {Service}/LeaseKeepAlive");
+
+        await leases.LeaseGrantAsync(new LeaseGrantRequest { ID = 0xab, TTL = 10 }, cancellationToken: Stop);
+        await server.Kv.PutAsync(new PutRequest { Key = Key, Lease = 0xab }, cancellationToken: Stop);
+        List<string> OfExpiry() => receiver.Spans.FirstOrDefault(span => span.Name == "lease expiry") is { } expiry
+            ? [.. receiver.Spans.Where(span => span.TraceId == expiry.TraceId).Select(span => span.ParentSpanId.IsEmpty ? $"{span.Name}, a root" : span.Name).Order(StringComparer.Ordinal)]
+            : [];
+        await Eventually.Holds("the expiry's spans arrived", () => Task.FromResult(OfExpiry().Count >= 5), TimeSpan.FromSeconds(60), Stop);
+        Assert.Equal(["apply", "commit", "evaluate", "lease expiry, a root", "write"], OfExpiry());
+        Assert.Equal("00000000000000ab", Tag(receiver.Spans.Single(span => span.Name == "lease expiry"), "granary.lease"));
+    }
+
+    [Fact]
+    public async Task A_lock_shows_its_commit_and_its_wait()
+    {
+        await using var receiver = await Start();
+        await using var server = await receiver.StartServer();
+        var (locks, trace) = (new Protos.Concurrency.Lock.LockClient(server.Channel), ActivityTraceId.CreateRandom());
+        var lease = await new Lease.LeaseClient(server.Channel).LeaseGrantAsync(new LeaseGrantRequest { TTL = 600 }, cancellationToken: Stop);
+        var held = await locks.LockAsync(new LockRequest { Name = Key }, cancellationToken: Stop);
+        using var waiting = locks.LockAsync(new LockRequest { Name = Key, Lease = lease.ID }, Sampled(trace), cancellationToken: Stop);
+        var (write, commit) = (await receiver.Await(trace, "write"), await receiver.Await(trace, "commit"));
+        await locks.UnlockAsync(new UnlockRequest { Key = held.Key }, cancellationToken: Stop);
+        await waiting;
+
+        var rpc = await receiver.Await(trace, "v3lockpb.Lock/Lock");
+        Assert.Equal([rpc.SpanId, write.SpanId, rpc.SpanId], [write.ParentSpanId, commit.ParentSpanId, (await receiver.Await(trace, "wait for turn")).ParentSpanId]);
+    }
+
+    [Fact]
+    public async Task A_put_within_the_process_is_traced_and_continues_its_callers_span()
+    {
+        await using var receiver = await Start();
+        var settings = new Dictionary<string, string>
+        {
+            ["engine"] = "memory",
+            ["listen-client-urls"] = $"http://127.0.0.1:{LoopbackPorts.Take()}",
+            ["advertise-client-urls"] = "http://127.0.0.1:1",
+            ["log-level"] = "error",
+            ["enable-distributed-tracing"] = "true",
+            ["distributed-tracing-address"] = receiver.Address,
+            ["distributed-tracing-sampling-rate"] = "1000000",
+        };
+        await using var host = await GranaryHost.StartAsync(settings, static silo => silo.AddGranaryClient(), Stop);
+        var client = host.Services.GetRequiredService<IGranaryClient>();
+        await client.PutAsync("k", "v", cancellationToken: Stop);
+        await Eventually.Holds("it has a trace of its own", () => Task.FromResult(receiver.Spans.Any(static span => span is { Name: Put, ParentSpanId.IsEmpty: true })), TimeSpan.FromSeconds(60), Stop);
+
+        using var caller = new Activity("caller") { ActivityTraceFlags = ActivityTraceFlags.Recorded }.Start();
+        await client.PutAsync("k", "v", cancellationToken: Stop);
+        Assert.Equal(caller.SpanId.ToString(), Convert.ToHexStringLower((await receiver.Await(caller.TraceId, Put)).ParentSpanId.Span));
+        await receiver.Await(caller.TraceId, "commit");
+    }
+
+    [Fact]
+    public async Task A_request_that_is_not_sampled_starts_only_its_RPC_span_and_exports_none()
+    {
+        await using var receiver = await Start();
+        await using var server = await receiver.StartServer();
+        var started = 0;
+        using var listener = new ActivityListener
+        {
+            ShouldListenTo = source => source.Name.StartsWith("Granary", StringComparison.Ordinal),
+            ActivityStarted = span => Interlocked.Add(ref started, span.Kind == ActivityKind.Server ? 0 : 1),
+        };
+        ActivitySource.AddActivityListener(listener);
+        for (var i = 0; i < 100; i++)
+        {
+            await server.Kv.PutAsync(new PutRequest { Key = Key }, cancellationToken: Stop);
+            await server.Kv.RangeAsync(new RangeRequest { Key = Key }, cancellationToken: Stop);
+        }
+
+        Assert.Equal(0, started);
+
+        // The spans of a later sampled call are the first to arrive.
+        await receiver.AssertTree(headers => server.Kv.PutAsync(new PutRequest { Key = Key }, headers, cancellationToken: Stop).ResponseAsync, [$"{Put} < client", .. Write(Put)]);
+        Assert.Equal(5, receiver.Spans.Count);
+    }
+
+    private static string[] Write(string parent) => [$"write < {parent}", "evaluate < write", "commit < write", "apply < commit"];
+}
