@@ -6,8 +6,6 @@ namespace Granary.Client.Tests;
 /// <summary>Administrative operations against etcd and Granary. Each test has its own store.</summary>
 public sealed class AdministrationTests
 {
-    private static readonly TimeSpan Generous = TimeSpan.FromSeconds(60);
-
     private static CancellationToken Stop => TestContext.Current.CancellationToken;
 
     [Theory]

@@ -3,8 +3,6 @@ namespace Granary.Client.Tests;
 /// <summary>A client test that runs against both etcd and Granary.</summary>
 public abstract class ClientTest(BothServers servers)
 {
-    protected static readonly TimeSpan Generous = TimeSpan.FromSeconds(60);
-
     protected static CancellationToken Stop => TestContext.Current.CancellationToken;
 
     /// <summary>The prefix of this test's keys.</summary>

@@ -9,8 +9,6 @@ public abstract class ClusterTest
     /// <summary>The exit code of a server that can no longer write.</summary>
     protected const int CannotWrite = 74;
 
-    protected static readonly TimeSpan Generous = TimeSpan.FromSeconds(60);
-
     protected static CancellationToken Stop => TestContext.Current.CancellationToken;
 
     protected static Task<long> Put(Server server, string key, string value, TimeSpan? deadline = null) => Put(server.Channel, key, value, deadline);

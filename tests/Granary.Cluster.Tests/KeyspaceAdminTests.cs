@@ -6,8 +6,6 @@ namespace Granary.Cluster.Tests;
 [Trait(Tier.Name, Tier.Native)]
 public sealed class KeyspaceAdminTests
 {
-    private static readonly TimeSpan Generous = TimeSpan.FromMinutes(2);
-
     private static CancellationToken Stop => TestContext.Current.CancellationToken;
 
     [Fact]
@@ -45,10 +43,13 @@ public sealed class KeyspaceAdminTests
     public async Task A_follower_changes_them_and_reports_all_members_and_the_next_leader_enforces_them(ClusterEngine engine)
     {
         await using var group = await MemberGroup.Start(Product.Granary, engine, 3, Stop);
-        var leader = await group.AwaitLeader(Generous, Stop);
+        var leader = await group.AwaitLeader(Extended, Stop);
         var follower = group.Servers.First(server => server != leader);
         await Eventually.Holds(
-            "the cluster version allows a split", async () => (await Tool.Granary(Stop, "ranges", "split", "m", "--endpoints", follower.Endpoint)).ExitCode == 0, Generous, Stop);
+            "the cluster version allows a split",
+            async () => (await Tool.Granary(Stop, "ranges", "split", "m", "--endpoints", follower.Endpoint)).ExitCode == 0,
+            Extended,
+            Stop);
         await Run(follower, "limit", "set", "--prefix", "a/", "--max-keys", "1");
         await Eventually.Holds(
             "the leader's requests are reported",
@@ -57,7 +58,7 @@ public sealed class KeyspaceAdminTests
                 await Tool.Etcdctl(leader, Stop, "put", "a/1", "v");
                 return JsonElement.Parse(await Run(follower, "top", "a/", "--json")).GetProperty("total").GetProperty("writes_per_second").GetDouble() > 0;
             },
-            Generous,
+            Extended,
             Stop);
 
         await leader.Kill(Stop);
@@ -73,7 +74,7 @@ public sealed class KeyspaceAdminTests
             Assert.NotEqual(0, put.ExitCode);
             return put.All.Contains("quota exceeded", StringComparison.Ordinal);
         },
-        Generous,
+        Extended,
         Stop);
 
     private static async Task<string> Run(Server server, params string[] arguments)

@@ -7,8 +7,6 @@ namespace Granary.Configuration.Tests;
 /// <summary>An application's settings track the store across server failures.</summary>
 public sealed class ConfigurationTests
 {
-    private static readonly TimeSpan Generous = TimeSpan.FromSeconds(60);
-
     private static CancellationToken Stop => TestContext.Current.CancellationToken;
 
     [Theory]

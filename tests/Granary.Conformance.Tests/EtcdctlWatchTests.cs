@@ -7,8 +7,6 @@ namespace Granary.Conformance.Tests;
 /// <summary>etcdctl's long-running commands print the same output for both servers.</summary>
 public sealed class EtcdctlWatchTests(DefaultPair pair) : ConformanceTest(pair), IClassFixture<DefaultPair>
 {
-    private static readonly TimeSpan Generous = TimeSpan.FromSeconds(30);
-
     [Fact]
     public async Task Watch_prints_what_was_and_what_comes_with_previous_values()
     {

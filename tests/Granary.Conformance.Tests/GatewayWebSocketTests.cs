@@ -9,7 +9,6 @@ namespace Granary.Conformance.Tests;
 public sealed class GatewayWebSocketTests(DefaultPair pair) : ConformanceTest(pair), IClassFixture<DefaultPair>
 {
     private static readonly HttpClient Http = new();
-    private static readonly TimeSpan Generous = TimeSpan.FromSeconds(60);
 
     [Fact]
     public async Task A_watch_takes_requests_and_gives_events_each_in_a_message()

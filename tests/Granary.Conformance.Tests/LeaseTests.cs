@@ -8,8 +8,6 @@ namespace Granary.Conformance.Tests;
 /// <summary>Every rule of leases, locks and elections, on both servers.</summary>
 public sealed class LeaseTests(DefaultPair pair) : ConformanceTest(pair), IClassFixture<DefaultPair>
 {
-    private static readonly TimeSpan Generous = TimeSpan.FromSeconds(30);
-
     private long Id => 1_000_000 + (Start * 100);
 
     [Theory]

@@ -7,8 +7,6 @@ namespace Granary.Conformance.Tests;
 /// <summary>One watch stream on each server of a pair. Both get the same requests, and must send the same responses.</summary>
 internal sealed class PairedWatch : IDisposable
 {
-    private static readonly TimeSpan Generous = TimeSpan.FromSeconds(30);
-
     private readonly AsyncDuplexStreamingCall<WatchRequest, WatchResponse> _etcd;
     private readonly AsyncDuplexStreamingCall<WatchRequest, WatchResponse> _subject;
     private readonly List<string> _told = [];

@@ -15,9 +15,6 @@ public abstract class ConsoleTest(Browser browser) : IAsyncLifetime
 
     private protected static CancellationToken Stop => TestContext.Current.CancellationToken;
 
-    /// <summary>The timeout for conditions that eventually hold.</summary>
-    private protected static TimeSpan Generous { get; } = TimeSpan.FromSeconds(60);
-
     private protected static BrowserNewContextOptions Laptop => new() { ViewportSize = new ViewportSize { Width = 1366, Height = 768 } };
 
     private protected Server Server => _server!;

@@ -7,8 +7,6 @@ namespace Granary.DistributedLock.Tests;
 /// <summary>The guarantees of DistributedLock, against both servers.</summary>
 public sealed class LockTests(BothServers servers)
 {
-    private static readonly TimeSpan Generous = TimeSpan.FromSeconds(60);
-
     private readonly string _name = $"{servers.NewPrefix()}lock";
 
     private static CancellationToken Stop => TestContext.Current.CancellationToken;

@@ -43,7 +43,7 @@ internal sealed class FullDiskRun(Server server, int seed, CancellationToken can
     {
         var leases = new Lease.LeaseClient(server.Channel);
         Lease = (await leases.LeaseGrantAsync(new LeaseGrantRequest { TTL = 600 }, Options)).ID;
-        await Kv.PutAsync(new PutRequest { Key = Text("leased"), Value = Text("x"), Lease = Lease }, Options);
+        await Kv.PutAsync(new PutRequest { Key = Bytes("leased"), Value = Bytes("x"), Lease = Lease }, Options);
 
         var random = new Random(seed);
         var watching = new TaskCompletionSource();
@@ -90,7 +90,7 @@ internal sealed class FullDiskRun(Server server, int seed, CancellationToken can
             Assert.Equal(value ?? ByteString.Empty, seen.Kv.Value);
         }
 
-        Assert.Equal(Lease, (await Kv.RangeAsync(new RangeRequest { Key = Text("leased") }, Options)).Kvs.Single().Lease);
+        Assert.Equal(Lease, (await Kv.RangeAsync(new RangeRequest { Key = Bytes("leased") }, Options)).Kvs.Single().Lease);
     }
 
     private async Task Write(int writer, Random random)
@@ -98,7 +98,7 @@ internal sealed class FullDiskRun(Server server, int seed, CancellationToken can
         var bytes = new byte[ValueBytes];
         while (!_written.IsCancellationRequested)
         {
-            var key = Text($"k{writer}/{random.Next(KeysOfWriter)}");
+            var key = Bytes($"k{writer}/{random.Next(KeysOfWriter)}");
             var delete = random.Next(4) == 0;
             random.NextBytes(bytes);
             ByteString? value = delete ? null : ByteString.CopyFrom(bytes);
@@ -141,7 +141,7 @@ internal sealed class FullDiskRun(Server server, int seed, CancellationToken can
     {
         using var call = new Watch.WatchClient(server.Channel).Watch(cancellationToken: _ending.Token);
         await call.RequestStream.WriteAsync(
-            new WatchRequest { CreateRequest = new WatchCreateRequest { Key = Text("k"), RangeEnd = Text("l") } }, cancellationToken);
+            new WatchRequest { CreateRequest = new WatchCreateRequest { Key = Bytes("k"), RangeEnd = Bytes("l") } }, cancellationToken);
         try
         {
             await foreach (var response in call.ResponseStream.ReadAllAsync(_ending.Token))
@@ -206,6 +206,4 @@ internal sealed class FullDiskRun(Server server, int seed, CancellationToken can
             await Task.Delay(pause, cancellationToken);
         }
     }
-
-    private static ByteString Text(string text) => ByteString.CopyFromUtf8(text);
 }

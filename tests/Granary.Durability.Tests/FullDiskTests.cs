@@ -48,7 +48,7 @@ public sealed class FullDiskTests
                 Deadline,
                 Stop);
 
-            await new KV.KVClient(server.Channel).RangeAsync(new RangeRequest { Key = Text("leased") }, cancellationToken: Stop);
+            await new KV.KVClient(server.Channel).RangeAsync(new RangeRequest { Key = Bytes("leased") }, cancellationToken: Stop);
             disk.Free();
         }
 
@@ -83,13 +83,15 @@ public sealed class FullDiskTests
                 for (; puts < Mebibytes; puts++)
                 {
                     Random.Shared.NextBytes(value);
-                    await kv.PutAsync(new PutRequest { Key = Text($"{round}/{puts}"), Value = ByteString.CopyFrom(value) }, cancellationToken: Stop);
+                    await kv.PutAsync(
+                        new PutRequest { Key = Bytes($"{round}/{puts}"), Value = ByteString.CopyFrom(value) }, cancellationToken: Stop);
                 }
             });
             Assert.Equal("etcdserver: mvcc: database space exceeded", refused.Status.Detail);
             Assert.True(puts > 40, $"only {puts} MB went in in round {round}");
 
-            var deleted = await kv.DeleteRangeAsync(new DeleteRangeRequest { Key = Text($"{round}/"), RangeEnd = Text($"{round}0") }, cancellationToken: Stop);
+            var deleted = await kv.DeleteRangeAsync(
+                new DeleteRangeRequest { Key = Bytes($"{round}/"), RangeEnd = Bytes($"{round}0") }, cancellationToken: Stop);
             Assert.Equal(puts, deleted.Deleted);
             await kv.CompactAsync(new CompactionRequest { Revision = deleted.Header.Revision, Physical = true }, cancellationToken: Stop);
             await maintenance.DefragmentAsync(new DefragmentRequest(), cancellationToken: Stop);
@@ -108,7 +110,7 @@ public sealed class FullDiskTests
         for (var i = 0; i < 60; i++)
         {
             Random.Shared.NextBytes(value);
-            await kv.PutAsync(new PutRequest { Key = Text($"{i}"), Value = ByteString.CopyFrom(value) }, cancellationToken: Stop);
+            await kv.PutAsync(new PutRequest { Key = Bytes($"{i}"), Value = ByteString.CopyFrom(value) }, cancellationToken: Stop);
         }
 
         await new Maintenance.MaintenanceClient(server.Channel).DefragmentAsync(new DefragmentRequest(), cancellationToken: Stop);
@@ -134,7 +136,8 @@ public sealed class FullDiskTests
         for (var i = 0; i < 60; i++)
         {
             Random.Shared.NextBytes(value);
-            await new KV.KVClient(server.Channel).PutAsync(new PutRequest { Key = Text($"{i}"), Value = ByteString.CopyFrom(value) }, cancellationToken: Stop);
+            await new KV.KVClient(server.Channel).PutAsync(
+                new PutRequest { Key = Bytes($"{i}"), Value = ByteString.CopyFrom(value) }, cancellationToken: Stop);
         }
 
         var snapshot = Path.Combine(server.Home, "snapshot.db");
@@ -158,7 +161,9 @@ public sealed class FullDiskTests
         try
         {
             await new KV.KVClient(server.Channel).PutAsync(
-                new PutRequest { Key = Text("probe"), Value = Text("x") }, deadline: DateTime.UtcNow.AddSeconds(20), cancellationToken: Stop);
+                new PutRequest { Key = Bytes("probe"), Value = Bytes("x") },
+                deadline: DateTime.UtcNow.AddSeconds(20),
+                cancellationToken: Stop);
             return false;
         }
         catch (RpcException exception) when (exception.StatusCode is StatusCode.ResourceExhausted or StatusCode.DeadlineExceeded)
@@ -166,6 +171,4 @@ public sealed class FullDiskTests
             return true;
         }
     }
-
-    private static ByteString Text(string text) => ByteString.CopyFromUtf8(text);
 }

@@ -13,8 +13,6 @@ public sealed class LeaseSigkillTests
     // Long enough for a busy machine to renew in time.
     private const int TtlSeconds = 10;
 
-    private static readonly TimeSpan Generous = TimeSpan.FromSeconds(60);
-
     private static CancellationToken Stop => TestContext.Current.CancellationToken;
 
     [Fact]
@@ -48,8 +46,8 @@ public sealed class LeaseSigkillTests
             {
                 CreateRequest = new WatchCreateRequest
                 {
-                    Key = Name("lease/"),
-                    RangeEnd = Name("lease0"),
+                    Key = Bytes("lease/"),
+                    RangeEnd = Bytes("lease0"),
                     StartRevision = revision + 1,
                     Filters = { WatchCreateRequest.Types.FilterType.Noput },
                 },
@@ -92,20 +90,21 @@ public sealed class LeaseSigkillTests
             {
                 for (var txn = Interlocked.Increment(ref next); txn < Keys / KeysPerTxn; txn = Interlocked.Increment(ref next))
                 {
-                    var puts = Enumerable.Range(txn * KeysPerTxn, KeysPerTxn).Select(i => new RequestOp { RequestPut = new PutRequest { Key = Name($"lease/{i:D5}"), Lease = 7 } });
+                    var puts = Enumerable.Range(txn * KeysPerTxn, KeysPerTxn).Select(
+                        i => new RequestOp { RequestPut = new PutRequest { Key = Bytes($"lease/{i:D5}"), Lease = 7 } });
                     await kv.TxnAsync(new TxnRequest { Success = { puts } }, cancellationToken: Stop);
                 }
             }));
             var revision = (await leases.LeaseRevokeAsync(new LeaseRevokeRequest { ID = 7 }, cancellationToken: Stop)).Header.Revision;
 
             // One of them is created again immediately.
-            var again = await kv.PutAsync(new PutRequest { Key = Name("lease/10000") }, cancellationToken: Stop);
+            var again = await kv.PutAsync(new PutRequest { Key = Bytes("lease/10000") }, cancellationToken: Stop);
             Assert.Equal(revision + 1, again.Header.Revision);
             await server.Kill(Stop);
             await server.StartAgain(Stop);
 
             kv = new KV.KVClient(server.Channel);
-            Assert.Equal(Name("lease/10000"), Assert.Single((await kv.RangeAsync(All, cancellationToken: Stop)).Kvs).Key);
+            Assert.Equal(Bytes("lease/10000"), Assert.Single((await kv.RangeAsync(All, cancellationToken: Stop)).Kvs).Key);
             var before = All.Clone();
             (before.Revision, before.CountOnly) = (revision - 1, true);
             Assert.Equal(Keys, (await kv.RangeAsync(before, cancellationToken: Stop)).Count);
@@ -119,7 +118,7 @@ public sealed class LeaseSigkillTests
                 events.AddRange(watch.ResponseStream.Current.Events);
             }
 
-            Assert.Equal(Enumerable.Range(0, Keys).Select(i => Name($"lease/{i:D5}")), events.Take(Keys).Select(change => change.Kv.Key));
+            Assert.Equal(Enumerable.Range(0, Keys).Select(i => Bytes($"lease/{i:D5}")), events.Take(Keys).Select(change => change.Kv.Key));
             Assert.All(events.Take(Keys), change => Assert.Equal(
                 (Event.Types.EventType.Delete, revision, 7), (change.Type, change.Kv.ModRevision, change.PrevKv.Lease)));
             Assert.Equal((Event.Types.EventType.Put, revision + 1), (events[^1].Type, events[^1].Kv.ModRevision));
@@ -164,7 +163,7 @@ public sealed class LeaseSigkillTests
                 for (var txn = Interlocked.Increment(ref next); txn < Keys / KeysPerTxn; txn = Interlocked.Increment(ref next))
                 {
                     var puts = Enumerable.Range(txn * KeysPerTxn, KeysPerTxn)
-                        .Select(i => new RequestOp { RequestPut = new PutRequest { Key = Name($"lease/{i:D100}"), Lease = lease } });
+                        .Select(i => new RequestOp { RequestPut = new PutRequest { Key = Bytes($"lease/{i:D100}"), Lease = lease } });
                     revision = (await kv.TxnAsync(new TxnRequest { Success = { puts } }, cancellationToken: Stop)).Header.Revision;
                 }
 
@@ -184,7 +183,7 @@ public sealed class LeaseSigkillTests
         }
     }
 
-    private static RangeRequest All { get; } = new() { Key = Name("lease/"), RangeEnd = Name("lease0") };
+    private static RangeRequest All { get; } = new() { Key = Bytes("lease/"), RangeEnd = Bytes("lease0") };
 
     private static async Task<LeaseTimeToLiveResponse> TimeToLive(Lease.LeaseClient leases, long id) =>
         await leases.LeaseTimeToLiveAsync(new LeaseTimeToLiveRequest { ID = id, Keys = true }, cancellationToken: Stop);
@@ -203,7 +202,5 @@ public sealed class LeaseSigkillTests
         }
     }
 
-    private static ByteString Key(long id) => Name($"lease/{id:D3}");
-
-    private static ByteString Name(string name) => ByteString.CopyFromUtf8(name);
+    private static ByteString Key(long id) => Bytes($"lease/{id:D3}");
 }

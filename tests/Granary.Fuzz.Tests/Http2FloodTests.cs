@@ -23,7 +23,6 @@ public sealed class Http2FloodTests : IAsyncDisposable
     private static readonly ByteString Large = ByteString.CopyFromUtf8("large");
 
     private static readonly TimeSpan Duration = TimeSpan.FromSeconds(Math.Max(1.25, FuzzRun.Factor / 8.0));
-    private static readonly TimeSpan Generous = TimeSpan.FromSeconds(60);
 
     // Each flood has its own server, so that memory left by one does not count against another.
     private readonly FuzzedServer _server = new();

@@ -4,7 +4,7 @@ namespace Granary.Integration.Tests;
 public abstract class IntegrationTest
 {
     /// <summary>The timeout for conditions that eventually hold.</summary>
-    public static TimeSpan Generous { get; } = TimeSpan.FromSeconds(180);
+    public static TimeSpan Generous { get; } = Extended;
 
     private protected static CancellationToken Stop => TestContext.Current.CancellationToken;
 }

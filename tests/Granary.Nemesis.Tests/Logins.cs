@@ -35,7 +35,7 @@ internal sealed class Logins : IDisposable
         await auth.RoleGrantPermissionAsync(new AuthRoleGrantPermissionRequest
         {
             Name = Role,
-            Perm = new Permission { PermType = Permission.Types.Type.Readwrite, Key = Requests.Bytes(from), RangeEnd = Requests.Bytes(to) },
+            Perm = new Permission { PermType = Permission.Types.Type.Readwrite, Key = Bytes(from), RangeEnd = Bytes(to) },
         });
         await auth.UserAddAsync(new AuthUserAddRequest { Name = Root, Password = Password });
         await auth.UserGrantRoleAsync(new AuthUserGrantRoleRequest { User = Root, Role = Root });

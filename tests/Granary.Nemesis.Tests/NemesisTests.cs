@@ -17,8 +17,6 @@ public sealed class NemesisTests
     // A fault can miss: its process may have exited, or leadership may have changed, just before it.
     private const int MaxAttempts = 5;
 
-    private static readonly TimeSpan Generous = TimeSpan.FromSeconds(180);
-
     private static CancellationToken Stop => TestContext.Current.CancellationToken;
 
     // Each round injects every kind of fault once, in random order.
@@ -100,7 +98,11 @@ public sealed class NemesisTests
         async Task MustGoOn()
         {
             var before = workload.Answered;
-            await Eventually.Holds("calls are answered again", () => Task.FromResult(working.IsCompleted || workload.Answered > before + CallsBetween), Generous, Stop);
+            await Eventually.Holds(
+                "calls are answered again",
+                () => Task.FromResult(working.IsCompleted || workload.Answered > before + CallsBetween),
+                Extended,
+                Stop);
             if (working.IsCompleted)
             {
                 await working;

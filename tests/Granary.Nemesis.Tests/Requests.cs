@@ -19,8 +19,6 @@ internal sealed class Requests(Logins logins)
 
     private static ByteString Zero { get; } = ByteString.CopyFrom(0);
 
-    public static ByteString Bytes(string text) => ByteString.CopyFromUtf8(text);
-
     private static RangeRequest Everything() => new() { Key = Zero, RangeEnd = Zero };
 
     private static List<Pair> Pairs(RangeResponse response) =>

@@ -33,8 +33,6 @@ internal sealed class Workload : IDisposable
     private static readonly TimeSpan Breath = TimeSpan.FromMilliseconds(Tier.Count(quick: 150, full: 2));
     private static readonly TimeSpan LongBreath = TimeSpan.FromMilliseconds(50);
 
-    private static readonly TimeSpan Generous = TimeSpan.FromSeconds(60);
-
     private readonly IReadOnlyList<Server> _servers;
     private readonly int _seed;
     private readonly Requests _requests;

@@ -16,8 +16,6 @@ public sealed class ClusterTests(BothServers servers)
 {
     private const int Queues = 8;
 
-    private static readonly TimeSpan Generous = TimeSpan.FromSeconds(60);
-
     private static CancellationToken Stop => TestContext.Current.CancellationToken;
 
     [Theory]

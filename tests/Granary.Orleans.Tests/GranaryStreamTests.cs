@@ -11,8 +11,6 @@ namespace Granary.Orleans.Tests;
 /// <summary>A grain receives every change under a prefix once, on its own scheduler, across deactivations and server failures.</summary>
 public sealed class GranaryStreamTests(BothServers servers)
 {
-    private static readonly TimeSpan Generous = TimeSpan.FromSeconds(60);
-
     private readonly string _prefix = servers.NewPrefix();
 
     private static CancellationToken Stop => TestContext.Current.CancellationToken;

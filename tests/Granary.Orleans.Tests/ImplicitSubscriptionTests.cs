@@ -13,8 +13,6 @@ namespace Granary.Orleans.Tests;
 /// <summary>A grain that was never called is notified of changes to its keys, across silo failures.</summary>
 public sealed class ImplicitSubscriptionTests(BothServers servers)
 {
-    private static readonly TimeSpan Generous = TimeSpan.FromSeconds(90);
-
     private readonly string _service = Guid.NewGuid().ToString("N");
     private readonly string _name = Guid.NewGuid().ToString("N");
 
@@ -37,7 +35,7 @@ public sealed class ImplicitSubscriptionTests(BothServers servers)
         }
 
         var second = (await client.DeleteAsync(KeyRange.Prefix(Key("/")), cancellationToken: Stop)).Revision;
-        await Eventually.Holds("all is told", async () => (await Notes(silo)).Count >= 3, Generous, Stop);
+        await Eventually.Holds("all is told", async () => (await Notes(silo)).Count >= 3, Extended, Stop);
         Assert.Equal([$"{first} {Key()}", $"{first} {Key("/a")} was 0", $"{second} -{Key("/a")} was 1"], (await Notes(silo)).OrderBy(static note => note.Length));
         Assert.Equal([$"{first} {Key("0/a")}"], await Notes(silo, _name + "0"));
         Assert.True(before.Revision < first);
@@ -76,7 +74,7 @@ public sealed class ImplicitSubscriptionTests(BothServers servers)
         }
 
         var last = silos.Peek();
-        await Eventually.Holds("all is told", async () => (await Notes(last)).Contains(expected[^1]), Generous, Stop);
+        await Eventually.Holds("all is told", async () => (await Notes(last)).Contains(expected[^1]), Extended, Stop);
         Assert.Equal(expected, (await Notes(last)).Distinct());
         while (silos.TryPop(out var silo))
         {
@@ -115,10 +113,10 @@ public sealed class ImplicitSubscriptionTests(BothServers servers)
         expected.Add($"{now} now {Key("/a")}");
         await client.CompactAsync(now, cancellationToken: Stop);
         using var later = await Silo(server);
-        await Eventually.Holds("it is told", async () => (await Notes(later)).Count >= expected.Count, Generous, Stop);
+        await Eventually.Holds("it is told", async () => (await Notes(later)).Count >= expected.Count, Extended, Stop);
         Assert.Equal(expected, await Notes(later));
         var next = (await client.PutAsync(Key("/a"), "3", cancellationToken: Stop)).Revision;
-        await Eventually.Holds("it goes on", async () => (await Notes(later))[^1] == $"{next} {Key("/a")} was 2", Generous, Stop);
+        await Eventually.Holds("it goes on", async () => (await Notes(later))[^1] == $"{next} {Key("/a")} was 2", Extended, Stop);
         await later.StopAsync(Stop);
     }
 
@@ -149,7 +147,7 @@ public sealed class ImplicitSubscriptionTests(BothServers servers)
     private Task IsFollowed(GranaryClient client) => Eventually.Holds(
         "it is noted from where on",
         async () => (await client.RangeAsync(KeyRange.Prefix(ImplicitSubscription.Places(_service)), cancellationToken: Stop)).Count == 1,
-        Generous,
+        Extended,
         Stop);
 
     private async Task<IHost> Silo(Server server)

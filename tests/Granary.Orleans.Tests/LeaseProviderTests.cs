@@ -10,7 +10,6 @@ public sealed class LeaseProviderTests(BothServers servers)
 {
     private const string Category = "queues/of a provider";
 
-    private static readonly TimeSpan Generous = TimeSpan.FromSeconds(60);
     private static readonly TimeSpan Long = TimeSpan.FromMinutes(10);
 
     private readonly string _service = Guid.NewGuid().ToString("N");

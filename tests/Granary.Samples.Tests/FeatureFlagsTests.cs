@@ -15,7 +15,8 @@ public sealed class FeatureFlagsTests : SampleTest
         Assert.Equal("false", await sample.Get("beta", Stop));
 
         await client.Txn().Then(Op.Put("flags/Flags/dark-mode", "false"), Op.Put("flags/Flags/beta", "true")).CommitAsync(Stop);
-        await Eventually.Holds("it has changed", async () => await sample.Get("", Stop) == """{"beta":true,"dark-mode":false}""", Generous, Stop);
+        await Eventually.Holds(
+            "it has changed", async () => await sample.Get("", Stop) == """{"beta":true,"dark-mode":false}""", Extended, Stop);
         await sample.Stop(Stop);
     }
 }

@@ -24,6 +24,6 @@ public sealed class FollowingGrainTests : SampleTest
         await Has("""{"config/size":"large"}""");
         await sample.Stop(Stop);
 
-        Task Has(string all) => Eventually.Holds($"it has {all}", async () => await sample.Get("config", Stop) == all, Generous, Stop);
+        Task Has(string all) => Eventually.Holds($"it has {all}", async () => await sample.Get("config", Stop) == all, Extended, Stop);
     }
 }

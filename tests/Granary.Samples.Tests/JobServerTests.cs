@@ -15,7 +15,7 @@ public sealed class JobServerTests : SampleTest
         try
         {
             await using var client = new GranaryClient(address);
-            await Eventually.Holds("grains are told from now on", () => AreToldFromNowOn(client), Generous, Stop);
+            await Eventually.Holds("grains are told from now on", () => AreToldFromNowOn(client), Extended, Stop);
 
             // Another writer is active when the server is killed.
             var killed = 0;
@@ -48,7 +48,7 @@ public sealed class JobServerTests : SampleTest
             await Eventually.Holds(
                 "all are done",
                 async () => (done = await client.RangeAsync(KeyRange.Prefix("done/"), cancellationToken: Stop)).KeyValues.Count == all,
-                Generous,
+                Extended,
                 Stop);
             Assert.All(done!.KeyValues, pair => Assert.Equal((1, $"HELLO {pair.Key.ToString()[5..].ToUpperInvariant()}"), (pair.Version, pair.Value.ToString())));
             Assert.Empty((await client.RangeAsync(KeyRange.Prefix("jobs/"), cancellationToken: Stop)).KeyValues);
@@ -86,7 +86,7 @@ public sealed class JobServerTests : SampleTest
             var options = new GranaryClientOptions();
             addresses.ForEach(options.Endpoints.Add);
             await using var client = new GranaryClient(options);
-            await Eventually.Holds("grains are told from now on", () => AreToldFromNowOn(client), Generous, Stop);
+            await Eventually.Holds("grains are told from now on", () => AreToldFromNowOn(client), Extended, Stop);
             for (var i = 0; i < 30; i++)
             {
                 await Takes(client, $"{i}");
@@ -118,10 +118,11 @@ public sealed class JobServerTests : SampleTest
         await using var server = Sample.Run(
             "JobServer", address, "--engine=memory", $"--listen-client-urls={address}", $"--advertise-client-urls={address}", $"--listen-orleans-url=http://{gateway}");
         await using var client = new GranaryClient(address);
-        await Eventually.Holds("the subscription has started", () => AreToldFromNowOn(client), Generous, Stop);
+        await Eventually.Holds("the subscription has started", () => AreToldFromNowOn(client), Extended, Stop);
 
         await using var sample = Sample.Run("OrleansClient", address, "--gateway", gateway, "--text", "good morning");
-        await Eventually.Holds("the client has printed the result", () => Task.FromResult(sample.Lines.Contains("Result: GOOD MORNING")), Generous, Stop);
+        await Eventually.Holds(
+            "the client has printed the result", () => Task.FromResult(sample.Lines.Contains("Result: GOOD MORNING")), Extended, Stop);
         await server.Stop(Stop);
     }
 
@@ -133,7 +134,7 @@ public sealed class JobServerTests : SampleTest
     });
 
     private static Task Does(GranaryClient client, string job) => Eventually.Holds(
-        $"job {job} is done", () => IsAnswered(async () => await client.GetAsync("done/" + job, Stop) is not null), Generous, Stop);
+        $"job {job} is done", () => IsAnswered(async () => await client.GetAsync("done/" + job, Stop) is not null), Extended, Stop);
 
     // A job whose response was lost may already be stored, or even processed.
     private static Task Takes(GranaryClient client, string job) => Eventually.Holds(
@@ -146,7 +147,7 @@ public sealed class JobServerTests : SampleTest
                 .CommitAsync(Stop);
             return true;
         }),
-        Generous,
+        Extended,
         Stop);
 
     // A killed server does not respond, so the call is retried.

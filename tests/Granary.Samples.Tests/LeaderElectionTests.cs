@@ -29,14 +29,19 @@ public sealed class LeaderElectionTests : SampleTest
         // The new process is a candidate, and the current leader continues.
         async Task WaitsBehind(Sample leader, Sample candidate)
         {
-            await Eventually.Holds("there are two", async () => (await client.RangeAsync(KeyRange.Prefix("samples/leader/"), cancellationToken: Stop)).Count == 2, Generous, Stop);
+            await Eventually.Holds(
+                "there are two",
+                async () => (await client.RangeAsync(KeyRange.Prefix("samples/leader/"), cancellationToken: Stop)).Count == 2,
+                Extended,
+                Stop);
             var before = Revisions(leader).Count;
-            await Eventually.Holds("the first goes on", () => Task.FromResult(Revisions(leader).Count > before + 1), Generous, Stop);
+            await Eventually.Holds("the first goes on", () => Task.FromResult(Revisions(leader).Count > before + 1), Extended, Stop);
             Assert.Empty(Revisions(candidate));
         }
     }
 
-    private static Task Leads(Sample sample) => Eventually.Holds("it leads", () => Task.FromResult(Revisions(sample).Count > 0), Generous, Stop);
+    private static Task Leads(Sample sample) =>
+        Eventually.Holds("it leads", () => Task.FromResult(Revisions(sample).Count > 0), Extended, Stop);
 
     // The fencing token that the sample logs each time that it becomes the leader.
     private static List<long> Revisions(Sample sample) =>

@@ -30,7 +30,7 @@ public sealed class OrleansClusterTests : SampleTest
             begun.EnsureSuccessStatusCode();
         }
 
-        await Eventually.Holds("it counts by itself", async () => (await Read(second, name)).Count > before.Count, Generous, Stop);
+        await Eventually.Holds("it counts by itself", async () => (await Read(second, name)).Count > before.Count, Extended, Stop);
         var last = await Read(second, name);
         await first.Kill(Stop);
 
@@ -50,7 +50,7 @@ public sealed class OrleansClusterTests : SampleTest
                     return false;
                 }
             },
-            Generous,
+            Extended,
             Stop);
         Assert.True((await Post(second, name)).Count > after.Count);
         await second.Stop(Stop);
@@ -70,7 +70,7 @@ public sealed class OrleansClusterTests : SampleTest
         await Eventually.Holds(
             "keys are followed",
             async () => (await client.RangeAsync(KeyRange.Prefix("orleans/samples/subscriptions/"), cancellationToken: Stop)).Count == 1,
-            Generous,
+            Extended,
             Stop);
         using var writing = new CancellationTokenSource();
         Task<int>[] writers = [Write("a"), Write("b")];
@@ -85,7 +85,7 @@ public sealed class OrleansClusterTests : SampleTest
         await CountsOn(third);
         await writing.CancelAsync();
         var sum = (await Task.WhenAll(writers)).Sum();
-        await Eventually.Holds("all is counted", async () => (await Read(third, "numbers")).Count >= sum, Generous, Stop);
+        await Eventually.Holds("all is counted", async () => (await Read(third, "numbers")).Count >= sum, Extended, Stop);
         Assert.Equal(sum, (await Read(third, "numbers")).Count);
         await third.Stop(Stop);
 
@@ -123,7 +123,7 @@ public sealed class OrleansClusterTests : SampleTest
                         return false;
                     }
                 },
-                Generous,
+                Extended,
                 Stop);
         }
     }

@@ -56,7 +56,7 @@ internal sealed class Sample : IAsyncDisposable
                     return false;
                 }
             },
-            SampleTest.Generous,
+            Extended,
             cancellationToken);
         return answer!;
     }

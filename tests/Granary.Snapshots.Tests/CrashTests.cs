@@ -41,7 +41,7 @@ public sealed class CrashTests : SnapshotTest
     {
         await using var source = await Server.Start(Product.Etcd, Stop);
         await FillQuickly(source);
-        await using var proxy = new CuttingProxy(source.Endpoint, bytesPerConnection: 1_000_000, cuts: 1);
+        await using var proxy = TcpProxy.Cutting(source, bytesPerConnection: 1_000_000, cuts: 1);
         await using var target = Server.NotStarted(Product.Granary);
         var run = await Tool.Granary(Stop, "import", "--from", proxy.Endpoint, "--data-dir", target.DataDirectory, "--as-snapshot");
         MustSucceed(run);

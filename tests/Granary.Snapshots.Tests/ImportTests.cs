@@ -68,13 +68,13 @@ public sealed class ImportTests : SnapshotTest
     {
         await using var source = await Server.Start(Product.Etcd, Stop);
         var compacted = await FillLarge(source, isCompacted);
-        await using var whole = new CuttingProxy(source.Endpoint);
+        await using var whole = TcpProxy.To(source);
         await using (var target = await Imported(whole.Endpoint, null))
         {
             Assert.InRange(whole.Sent, Megabytes * 800_000L, Megabytes * 1_300_000L);
         }
 
-        await using var cutting = new CuttingProxy(source.Endpoint, whole.Sent / 11, cuts: 10);
+        await using var cutting = TcpProxy.Cutting(source, whole.Sent / 11, cuts: 10);
         await using (var target = await Imported(cutting.Endpoint, "; resuming"))
         {
             await MustBeAlike(source, target, compacted);
@@ -93,7 +93,7 @@ public sealed class ImportTests : SnapshotTest
         await using var source = await Server.Start(Product.Etcd, Stop);
         await Workload.Fill(source, Keys, seed: 5, Stop);
         var compacted = 0L;
-        await using var proxy = new CuttingProxy(source.Endpoint, 1_500_000, cuts: 1, whenCut: async () =>
+        await using var proxy = TcpProxy.Cutting(source, 1_500_000, cuts: 1, whenCut: async () =>
         {
             var before = (await All(source)).Header.Revision;
             for (var i = 0; i < 300; i++)
@@ -125,7 +125,7 @@ public sealed class ImportTests : SnapshotTest
             await MustBeAlike(source, target, 0, 10_000);
         }
 
-        await using var proxy = new CuttingProxy(source.Endpoint, 1_000_000, cuts: 3);
+        await using var proxy = TcpProxy.Cutting(source, 1_000_000, cuts: 3);
         await using (var target = await Imported(proxy.Endpoint, "keys and changes are fetched instead"))
         {
             await MustBeAlike(source, target, 0, 10_000);
@@ -152,7 +152,7 @@ public sealed class ImportTests : SnapshotTest
                 await leases.LeaseRevokeAsync(new LeaseRevokeRequest { ID = lease }, cancellationToken: token);
             }
         });
-        await using var proxy = new CuttingProxy(source.Endpoint, 1_000_000, cuts: 3);
+        await using var proxy = TcpProxy.Cutting(source, 1_000_000, cuts: 3);
         await using var target = await Imported(proxy.Endpoint, "; resuming");
         await done.CancelAsync();
         await writing;
@@ -189,7 +189,8 @@ public sealed class ImportTests : SnapshotTest
         await Etcdctl("user add root:secret", "user grant-role root root", "auth enable");
 
         // Disabling authentication invalidates all tokens.
-        await using var proxy = new CuttingProxy(source.Endpoint, 500_000, cuts: 1, whenCut: () => Etcdctl("--user root:secret auth disable", "auth enable"));
+        await using var proxy = TcpProxy.Cutting(
+            source, 500_000, cuts: 1, whenCut: () => Etcdctl("--user root:secret auth disable", "auth enable"));
         var run = await Tool.Granary(Stop, "import", "--from", proxy.Endpoint, "--user", "root:secret", "--data-dir", PathOf("data"));
         MustSucceed(run);
         Assert.Equal(0, proxy.CutsLeft);

@@ -20,8 +20,6 @@ public abstract class SnapshotTest : IDisposable
 
     protected string PathOf(string name) => Path.Combine(_directory, name);
 
-    protected static ByteString Bytes(string text) => ByteString.CopyFromUtf8(text);
-
     protected static async Task<PutResponse> Put(Server server, string key, string value, long lease = 0) =>
         await new KV.KVClient(server.Channel).PutAsync(new PutRequest { Key = Bytes(key), Value = Bytes(value), Lease = lease }, cancellationToken: Stop);
 

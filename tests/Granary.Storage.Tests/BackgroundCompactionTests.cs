@@ -33,7 +33,7 @@ public sealed class BackgroundCompactionTests
         Assert.Equal(before, Tables(place));
 
         store.BeginCompactions();
-        Assert.True(SpinWait.SpinUntil(() => Tables(place).Length < Files, TimeSpan.FromSeconds(60)), "no file was rewritten");
+        Assert.True(SpinWait.SpinUntil(() => Tables(place).Length < Files, Generous), "no file was rewritten");
         using var snapshot = store.Snapshot();
         Assert.Equal("7", snapshot.Read(Family.Latest, "a"u8, 0, static (value, _) => value[0].ToString(System.Globalization.CultureInfo.InvariantCulture)));
     }
@@ -54,7 +54,7 @@ public sealed class BackgroundCompactionTests
         }
 
         var rewriting = Task.Run(() => store.Reclaim(Family.History), TestContext.Current.CancellationToken);
-        SpinWait.SpinUntil(() => rewriting.IsCompleted || store.Statistics.RunningCompactionsCount > 0, TimeSpan.FromSeconds(60));
+        SpinWait.SpinUntil(() => rewriting.IsCompleted || store.Statistics.RunningCompactionsCount > 0, Generous);
         store.Dispose();
 
         // No other instance may have the store open.

@@ -91,7 +91,7 @@ public sealed class RocksReplicaTests() : ReplicaTests(onDisk: true)
         compaction.Reclaim();
         Assert.True(before > 15 << 20, $"{before} bytes were on disk before");
         Assert.True(
-            SpinWait.SpinUntil(() => Bytes(place.StoreDirectory) < before / 10, TimeSpan.FromSeconds(60)),
+            SpinWait.SpinUntil(() => Bytes(place.StoreDirectory) < before / 10, Generous),
             $"{Bytes(place.StoreDirectory)} of {before} bytes are left");
     }
 

@@ -51,7 +51,7 @@ public sealed class StoreCursorTests
         store.Flush();
         DeleteAll(store);
         store.Flush();
-        Assert.True(SpinWait.SpinUntil(FindsAtOnce, TimeSpan.FromSeconds(60)), "the deletions are still there");
+        Assert.True(SpinWait.SpinUntil(FindsAtOnce, Generous), "the deletions are still there");
 
         bool FindsAtOnce()
         {

@@ -14,8 +14,6 @@ namespace Granary.Streams.Tests;
 /// <summary>Any grain can subscribe to the keyspace through ordinary Orleans streams, from any revision that is not compacted.</summary>
 public sealed class CommitStreamTests : IAsyncLifetime
 {
-    private static readonly TimeSpan Generous = TimeSpan.FromSeconds(60);
-
     // A tiny feed, so that a late subscriber reads from the store.
     private readonly Replica _replica = new(new MemoryStore(), feedBytes: 4096);
     private readonly AppliedLog _log;

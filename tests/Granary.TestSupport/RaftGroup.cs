@@ -8,8 +8,7 @@ namespace Granary.TestSupport;
 /// <param name="flags">Flags of all members.</param>
 public sealed class RaftGroup(Product product, params string[] flags) : MemberGroup
 {
-    private static readonly TimeSpan Generous = TimeSpan.FromSeconds(120);
-    private static readonly HttpClient Http = new(new SocketsHttpHandler { UseProxy = false }) { Timeout = Generous };
+    private static readonly HttpClient Http = new(new SocketsHttpHandler { UseProxy = false }) { Timeout = Extended };
 
     /// <summary>Returns the metadata for a root user's calls to a member; null while authentication is off.</summary>
     public Func<Server, Task<Metadata>>? LogIn { get; set; }
@@ -114,7 +113,7 @@ public sealed class RaftGroup(Product product, params string[] flags) : MemberGr
     /// <summary>Takes the way back that a refused member names: it removes any member with its URL, adds one, and starts it with an empty data directory.</summary>
     public async Task Readmit(Server server, CancellationToken cancellationToken)
     {
-        await Eventually.Holds("the member is added", () => TryAdd(server, cancellationToken), Generous, cancellationToken);
+        await Eventually.Holds("the member is added", () => TryAdd(server, cancellationToken), Extended, cancellationToken);
         if (Directory.Exists(server.DataDirectory))
         {
             Directory.Delete(server.DataDirectory, recursive: true);
@@ -134,10 +133,10 @@ public sealed class RaftGroup(Product product, params string[] flags) : MemberGr
     private async Task<bool> TryAdd(Server server, CancellationToken cancellationToken)
     {
         var url = PeerUrlOf(server);
-        var other = await AwaitLeader(Generous, cancellationToken);
+        var other = await AwaitLeader(Extended, cancellationToken);
         try
         {
-            var options = new CallOptions(LogIn is null ? null : await LogIn(other), DateTime.UtcNow + Generous, cancellationToken);
+            var options = new CallOptions(LogIn is null ? null : await LogIn(other), DateTime.UtcNow + Extended, cancellationToken);
             var cluster = new Cluster.ClusterClient(other.Channel);
             var known = (await cluster.MemberListAsync(new MemberListRequest { Linearizable = true }, options)).Members.SingleOrDefault(member => member.PeerURLs.Contains(url));
             if (known is { Name.Length: > 0 })

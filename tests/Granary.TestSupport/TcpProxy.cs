@@ -19,6 +19,11 @@ public sealed class TcpProxy : IAsyncDisposable
     private readonly Task _accepting;
     private volatile Wire _wire = Wire.Whole;
     private volatile int _silencedProcess;
+    private long _bytesBeforeCut;
+    private Func<Task>? _whenCut;
+    private Task _afterCut = Task.CompletedTask;
+    private volatile int _cutsLeft;
+    private long _sent;
 
     private TcpProxy(int target)
     {
@@ -61,7 +66,31 @@ public sealed class TcpProxy : IAsyncDisposable
     /// <summary>The number of connections that were closed with a response in flight.</summary>
     public int AnswersCut { get; private set; }
 
+    public string Endpoint => $"127.0.0.1:{Port}";
+
+    /// <summary>The number of bytes forwarded from the server to clients.</summary>
+    public long Sent => Interlocked.Read(ref _sent);
+
+    /// <summary>The number of connections that <see cref="Cutting"/> has yet to cut.</summary>
+    public int CutsLeft => _cutsLeft;
+
     public static TcpProxy To(int port) => new(port);
+
+    public static TcpProxy To(Server server) => new(new Uri(server.Address).Port);
+
+    /// <summary>A proxy that serves its first connections one at a time and cuts them. Later ones are left intact.</summary>
+    /// <param name="server">The target.</param>
+    /// <param name="bytesPerConnection">The number of the server's bytes after which a connection is cut.</param>
+    /// <param name="cuts">The number of connections to cut.</param>
+    /// <param name="whenCut">Awaited after a cut, before the next connection is accepted.</param>
+    public static TcpProxy Cutting(Server server, long bytesPerConnection, int cuts, Func<Task>? whenCut = null)
+    {
+        var proxy = To(server);
+        proxy._bytesBeforeCut = bytesPerConnection;
+        proxy._whenCut = whenCut;
+        proxy._cutsLeft = cuts;
+        return proxy;
+    }
 
     public void Set(Wire wire)
     {
@@ -112,6 +141,9 @@ public sealed class TcpProxy : IAsyncDisposable
         Set(Wire.Cut);
         await _accepting.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         _stopping.Dispose();
+
+        // Reports a failure of the test's callback.
+        await _afterCut;
     }
 
     private async Task Accept()
@@ -125,11 +157,23 @@ public sealed class TcpProxy : IAsyncDisposable
                 continue;
             }
 
-            _ = Serve(client);
+            if (_cutsLeft == 0)
+            {
+                _ = Serve(client, long.MaxValue);
+                continue;
+            }
+
+            await Serve(client, _bytesBeforeCut);
+            _cutsLeft--;
+            if (_whenCut is not null)
+            {
+                _afterCut = _whenCut();
+                await _afterCut;
+            }
         }
     }
 
-    private async Task Serve(TcpClient client)
+    private async Task Serve(TcpClient client, long maxResponseBytes)
     {
         // Requests and responses are small, and must not wait for each other's acknowledgements.
         client.NoDelay = true;
@@ -140,8 +184,8 @@ public sealed class TcpProxy : IAsyncDisposable
         {
             await link.Server.ConnectAsync(IPAddress.Loopback, Target, _stopping.Token);
             await Task.WhenAny(
-                Pass(link.Client.GetStream(), link.Server.GetStream(), areAnswers: false, link),
-                Pass(link.Server.GetStream(), link.Client.GetStream(), areAnswers: true, link));
+                Pass(link.Client.GetStream(), link.Server.GetStream(), areAnswers: false, link, long.MaxValue),
+                Pass(link.Server.GetStream(), link.Client.GetStream(), areAnswers: true, link, maxResponseBytes));
         }
         catch (Exception exception) when (exception is SocketException or OperationCanceledException or ObjectDisposedException)
         {
@@ -154,13 +198,15 @@ public sealed class TcpProxy : IAsyncDisposable
         }
     }
 
-    private async Task Pass(NetworkStream from, NetworkStream to, bool areAnswers, Link link)
+    private async Task Pass(NetworkStream from, NetworkStream to, bool areAnswers, Link link, long left)
     {
         var buffer = new byte[64 << 10];
         try
         {
-            while (await from.ReadAsync(buffer, _stopping.Token) is > 0 and var count)
+            while (left > 0
+                && await from.ReadAsync(buffer.AsMemory(0, (int)Math.Min(buffer.Length, left)), _stopping.Token) is > 0 and var count)
             {
+                left -= count;
                 if (_wire == Wire.CutAtAnswer && areAnswers)
                 {
                     AnswersCut++;
@@ -173,6 +219,7 @@ public sealed class TcpProxy : IAsyncDisposable
                     var piece = _wire == Wire.Trickling ? Math.Min(TricklingBytes, count - sent) : count - sent;
                     await to.WriteAsync(buffer.AsMemory(sent, piece), _stopping.Token);
                     sent += piece;
+                    Interlocked.Add(ref _sent, areAnswers ? piece : 0);
                     if (_wire == Wire.Trickling)
                     {
                         await Task.Delay(TricklingPause, _stopping.Token);

@@ -11,8 +11,6 @@ namespace Granary.Conformance.Tests.Tls;
 /// <summary>Which TLS clients are accepted, compared with etcd, and how a server reloads its files.</summary>
 public sealed class TlsTests : IDisposable
 {
-    private static readonly TimeSpan Generous = TimeSpan.FromSeconds(30);
-
     private readonly string _directory = Directory.CreateTempSubdirectory("granary-tls-").FullName;
     private readonly Authority _authority;
 

@@ -6,8 +6,6 @@ public sealed class UnusualCertificateTests : IDisposable
     private const string ForClients = "extendedKeyUsage=clientAuth\nauthorityKeyIdentifier=none";
     private const string ForIssuing = "basicConstraints=critical,CA:TRUE\nkeyUsage=keyCertSign,cRLSign";
 
-    private static readonly TimeSpan Generous = TimeSpan.FromSeconds(60);
-
     private readonly string _directory = Directory.CreateTempSubdirectory("granary-tls-").FullName;
 
     private static CancellationToken Stop => TestContext.Current.CancellationToken;

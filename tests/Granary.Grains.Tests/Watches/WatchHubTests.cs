@@ -66,16 +66,18 @@ public sealed class WatchHubTests
         world.Do(new WriteAction(new LeaseGrantRequest { ID = 7, TTL = 100 }));
         for (var i = 0; i < 100; i++)
         {
-            world.Do(new WriteAction(new PutRequest { Key = Key($"k{i:D2}"), Value = Key("v"), Lease = isOfLease ? 7 : 0 }));
+            world.Do(new WriteAction(new PutRequest { Key = Bytes($"k{i:D2}"), Value = Bytes("v"), Lease = isOfLease ? 7 : 0 }));
         }
 
         world.Do(new DeliverAction(int.MaxValue, 0));
-        world.Do(new CreateAction(1, new WatchCreateRequest { Key = Key("k2"), RangeEnd = Key("k7"), Fragment = true, PrevKv = true }));
-        world.Do(new CreateAction(1, new WatchCreateRequest { Key = Key("k99") }));
-        world.Do(new CreateAction(1, new WatchCreateRequest { Key = Key("l"), RangeEnd = Key("m") }));
-        world.Do(new CreateAction(2, new WatchCreateRequest { Key = Key("k"), RangeEnd = Key("l") }));
-        world.Do(new WriteAction(isOfLease ? new LeaseRevokeRequest { ID = 7 } : new DeleteRangeRequest { Key = Key("k"), RangeEnd = Key("l") }));
-        world.Do(new WriteAction(new PutRequest { Key = Key("k50"), Value = Key("again") }));
+        world.Do(new CreateAction(1, new WatchCreateRequest { Key = Bytes("k2"), RangeEnd = Bytes("k7"), Fragment = true, PrevKv = true }));
+        world.Do(new CreateAction(1, new WatchCreateRequest { Key = Bytes("k99") }));
+        world.Do(new CreateAction(1, new WatchCreateRequest { Key = Bytes("l"), RangeEnd = Bytes("m") }));
+        world.Do(new CreateAction(2, new WatchCreateRequest { Key = Bytes("k"), RangeEnd = Bytes("l") }));
+        world.Do(
+            new WriteAction(
+                isOfLease ? new LeaseRevokeRequest { ID = 7 } : new DeleteRangeRequest { Key = Bytes("k"), RangeEnd = Bytes("l") }));
+        world.Do(new WriteAction(new PutRequest { Key = Bytes("k50"), Value = Bytes("again") }));
         world.Do(new DeliverAction(int.MaxValue, 0));
 
         // Watchers of other keys do not lag at all.
@@ -100,16 +102,16 @@ public sealed class WatchHubTests
         using var world = new HubWorld(listedDeletions: 10, changesPerPass: 8);
         for (var i = 0; i < 100; i++)
         {
-            world.Do(new WriteAction(new PutRequest { Key = Key($"k{i:D2}") }));
+            world.Do(new WriteAction(new PutRequest { Key = Bytes($"k{i:D2}") }));
         }
 
         world.Do(new DeliverAction(int.MaxValue, 0));
-        var all = new WatchCreateRequest { Key = Key("k"), RangeEnd = Key("l"), Fragment = true };
-        world.Do(new CreateAction(1, new WatchCreateRequest { Key = Key("k") }));
+        var all = new WatchCreateRequest { Key = Bytes("k"), RangeEnd = Bytes("l"), Fragment = true };
+        world.Do(new CreateAction(1, new WatchCreateRequest { Key = Bytes("k") }));
         world.Do(new CreateAction(2, all));
-        world.Do(new CreateAction(2, new WatchCreateRequest { Key = Key("other") }));
+        world.Do(new CreateAction(2, new WatchCreateRequest { Key = Bytes("other") }));
         world.Do(new CreateAction(1, all));
-        world.Do(new WriteAction(new DeleteRangeRequest { Key = Key("k"), RangeEnd = Key("l") }));
+        world.Do(new WriteAction(new DeleteRangeRequest { Key = Bytes("k"), RangeEnd = Bytes("l") }));
         world.Do(new DeliverAction(int.MaxValue, 0));
         world.Do(new CompactAction(0));
         world.Do(new ApplyDeferredAction(1000));
@@ -122,10 +124,10 @@ public sealed class WatchHubTests
         world.Do(new EndPassAction());
 
         // This watcher finds the stream occupied by another watcher's fragments.
-        world.Do(new WriteAction(new PutRequest { Key = Key("other") }));
+        world.Do(new WriteAction(new PutRequest { Key = Bytes("other") }));
         world.Do(new DeliverAction(int.MaxValue, 0));
         Assert.Equal(2, world.PinningCount);
-        world.Do(new WriteAction(new PutRequest { Key = Key("other") }));
+        world.Do(new WriteAction(new PutRequest { Key = Bytes("other") }));
         world.Do(new CompactAction(0));
         world.Do(new ReclaimAction(1000));
         world.Settle();
@@ -139,10 +141,10 @@ public sealed class WatchHubTests
     {
         // One place decides: an event is offered only at or above Watcher.Next, progress only at or above StartRevision.
         using var world = new HubWorld();
-        world.Do(new CreateAction(1, new WatchCreateRequest { Key = Key("k"), StartRevision = 5, ProgressNotify = true }));
+        world.Do(new CreateAction(1, new WatchCreateRequest { Key = Bytes("k"), StartRevision = 5, ProgressNotify = true }));
         for (var i = 0; i < 6; i++)
         {
-            world.Do(new WriteAction(new PutRequest { Key = Key("k") }));
+            world.Do(new WriteAction(new PutRequest { Key = Bytes("k") }));
             world.Do(new DeliverAction(1, 0));
             world.Do(new ProgressAction(1, Asked: true));
             world.Do(new ProgressAction(1, Asked: false));
@@ -163,12 +165,12 @@ public sealed class WatchHubTests
         using var world = new HubWorld();
         for (var i = 0; i < 1000; i++)
         {
-            world.Do(new CreateAction(1, new WatchCreateRequest { Key = Key("k") }));
+            world.Do(new CreateAction(1, new WatchCreateRequest { Key = Bytes("k") }));
         }
 
         for (var i = 0; i < 50; i++)
         {
-            world.Do(new WriteAction(new PutRequest { Key = Key("k") }));
+            world.Do(new WriteAction(new PutRequest { Key = Bytes("k") }));
             world.Do(new DeliverAction(1, 0));
         }
 
@@ -182,10 +184,10 @@ public sealed class WatchHubTests
     {
         // Progress goes into the same send buffer as the events before it, and only when no watcher on the stream lags.
         using var world = new HubWorld();
-        world.Do(new CreateAction(1, new WatchCreateRequest { Key = Key("k"), ProgressNotify = true }));
+        world.Do(new CreateAction(1, new WatchCreateRequest { Key = Bytes("k"), ProgressNotify = true }));
         for (var i = 0; i < 200; i++)
         {
-            world.Do(new WriteAction(new PutRequest { Key = Key("k"), Value = ByteString.CopyFrom(new byte[300]) }));
+            world.Do(new WriteAction(new PutRequest { Key = Bytes("k"), Value = ByteString.CopyFrom(new byte[300]) }));
             world.Do(new ProgressAction(1, Asked: true));
             world.Do(new DeliverAction(1, 0));
             world.Do(new ProgressAction(1, Asked: i % 2 == 0));
@@ -202,14 +204,14 @@ public sealed class WatchHubTests
     {
         // Events are created in one place, from the commit. A repeated delivery is recognized by its revision.
         using var world = new HubWorld();
-        world.Do(new CreateAction(2, new WatchCreateRequest { Key = Key("a"), RangeEnd = Key("z") }));
+        world.Do(new CreateAction(2, new WatchCreateRequest { Key = Bytes("a"), RangeEnd = Bytes("z") }));
         world.Do(new WriteAction(new TxnRequest
         {
             Success =
             {
-                new RequestOp { RequestPut = new PutRequest { Key = Key("b") } },
-                new RequestOp { RequestRange = new RangeRequest { Key = Key("b") } },
-                new RequestOp { RequestPut = new PutRequest { Key = Key("c") } },
+                new RequestOp { RequestPut = new PutRequest { Key = Bytes("b") } },
+                new RequestOp { RequestRange = new RangeRequest { Key = Bytes("b") } },
+                new RequestOp { RequestPut = new PutRequest { Key = Bytes("c") } },
             },
         }));
         world.Do(new DeliverAction(1, 0));
@@ -223,17 +225,17 @@ public sealed class WatchHubTests
     public void A_key_that_is_deleted_put_and_deleted_at_one_revision_had_before_it_what_it_was_before_the_txn_live_as_in_replay()
     {
         using var world = new HubWorld();
-        world.Do(new WriteAction(new PutRequest { Key = Key("k"), Value = Key("old") }));
+        world.Do(new WriteAction(new PutRequest { Key = Bytes("k"), Value = Bytes("old") }));
         world.Do(new DeliverAction(1, 0));
-        world.Do(new CreateAction(1, new WatchCreateRequest { Key = Key("k"), PrevKv = true }));
-        var delete = new RequestOp { RequestDeleteRange = new DeleteRangeRequest { Key = Key("k"), RangeEnd = ByteString.CopyFrom(0) } };
-        var put = new RequestOp { RequestPut = new PutRequest { Key = Key("k"), Value = Key("new") } };
+        world.Do(new CreateAction(1, new WatchCreateRequest { Key = Bytes("k"), PrevKv = true }));
+        var delete = new RequestOp { RequestDeleteRange = new DeleteRangeRequest { Key = Bytes("k"), RangeEnd = ByteString.CopyFrom(0) } };
+        var put = new RequestOp { RequestPut = new PutRequest { Key = Bytes("k"), Value = Bytes("new") } };
         world.Do(new WriteAction(new TxnRequest
         {
             Success = { delete, new RequestOp { RequestTxn = new TxnRequest { Success = { put } } }, new RequestOp { RequestTxn = new TxnRequest { Success = { delete } } } },
         }));
         world.Do(new DeliverAction(1, 0));
-        world.Do(new CreateAction(2, new WatchCreateRequest { Key = Key("k"), StartRevision = 3, PrevKv = true }));
+        world.Do(new CreateAction(2, new WatchCreateRequest { Key = Bytes("k"), StartRevision = 3, PrevKv = true }));
         world.Settle();
         foreach (var stream in (int[])[1, 2])
         {
@@ -246,16 +248,14 @@ public sealed class WatchHubTests
     {
         // Compaction removes what events up to it have superseded, and events below it: never those of the revision itself.
         using var world = new HubWorld();
-        world.Do(new WriteAction(new PutRequest { Key = Key("k") }));
-        world.Do(new WriteAction(new DeleteRangeRequest { Key = Key("k") }));
+        world.Do(new WriteAction(new PutRequest { Key = Bytes("k") }));
+        world.Do(new WriteAction(new DeleteRangeRequest { Key = Bytes("k") }));
         world.Do(new CompactAction(0));
         world.Do(new ReclaimAction(100));
-        world.Do(new CreateAction(1, new WatchCreateRequest { Key = Key("k"), StartRevision = 3, PrevKv = true }));
+        world.Do(new CreateAction(1, new WatchCreateRequest { Key = Bytes("k"), StartRevision = 3, PrevKv = true }));
         world.Settle();
         var told = Assert.Single(world.Received(1).SelectMany(response => response.Events));
         Assert.Equal((Event.Types.EventType.Delete, 3L), (told.Type, told.Kv.ModRevision));
         world.MustHaveToldAll();
     }
-
-    private static ByteString Key(string key) => ByteString.CopyFromUtf8(key);
 }

@@ -43,7 +43,7 @@ public sealed class PowerCutTests
                 using (var log = OpenedLog.Open(directory, files: files))
                 {
                     // Once the spare segment exists, only this test changes files.
-                    Assert.True(SpinWait.SpinUntil(() => log.Log.ReadySpares >= 1, TimeSpan.FromSeconds(30)));
+                    Assert.True(SpinWait.SpinUntil(() => log.Log.ReadySpares >= 1, Generous));
                     before = files.Count;
                     foreach (var record in records.Skip(1))
                     {

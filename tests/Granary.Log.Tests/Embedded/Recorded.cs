@@ -44,7 +44,7 @@ internal sealed class Recorded
             while (log.Log.LastIndex < 120)
             {
                 log.Append(Payload.Of(random.Next(900), (int)log.Log.LastIndex + 1));
-                Assert.True(SpinWait.SpinUntil(() => log.Log.ReadySpares > 0, TimeSpan.FromSeconds(60)));
+                Assert.True(SpinWait.SpinUntil(() => log.Log.ReadySpares > 0, Generous));
                 log.Log.Recycle(log.Log.LastIndex);
             }
 

@@ -160,7 +160,7 @@ public sealed class SegmentLogFaultTests : IDisposable
         Assert.Equal([[1]], again.Replayed);
     }
 
-    private static void WaitFor(Func<bool> condition) => Assert.True(SpinWait.SpinUntil(condition, TimeSpan.FromSeconds(30)));
+    private static void WaitFor(Func<bool> condition) => Assert.True(SpinWait.SpinUntil(condition, Generous));
 
     private FaultyFiles FailingIn(string call, params string[] endings) => new(
         (asked, path) => _failing

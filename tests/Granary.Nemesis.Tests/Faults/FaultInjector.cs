@@ -5,8 +5,6 @@ namespace Granary.Nemesis.Tests.Faults;
 /// <summary>Injects random faults into a cluster, one at a time, and repairs the cluster after each.</summary>
 internal sealed class FaultInjector(MemberGroup group, Logins logins, Random random)
 {
-    private static readonly TimeSpan Generous = TimeSpan.FromSeconds(60);
-
     private static readonly Fault[] OnlyWithPostgres =
     [
         Fault.LeaderCutOff, Fault.LeaderUnheard, Fault.AnswersCut, Fault.LeaderTrickling, Fault.LeaderHalfClosed, Fault.LeaderTakenForDead, Fault.DatabaseKilled, Fault.AllKilledAndWiped,

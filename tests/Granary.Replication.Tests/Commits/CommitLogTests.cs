@@ -99,7 +99,7 @@ public sealed class CommitLogTests : IDisposable
         Assert.Equal((2, 2), (records.Durable, records.PublishedIndex));
         _store.IsFull = true;
         var waiting = log.Append(Puts(1));
-        Assert.True(SpinWait.SpinUntil(() => _store.Refusals > 0, TimeSpan.FromSeconds(60)), "the store was not asked");
+        Assert.True(SpinWait.SpinUntil(() => _store.Refusals > 0, Generous), "the store was not asked");
         Assert.Equal(3, records.Durable);
         Assert.Equal((2, 2), (_replica.State.AppliedIndex, records.PublishedIndex));
         _store.IsFull = false;
@@ -192,7 +192,7 @@ public sealed class CommitLogTests : IDisposable
         }
 
         _failing = false;
-        Assert.True(SpinWait.SpinUntil(() => log.Shortage is null, TimeSpan.FromSeconds(60)), "room was not noticed");
+        Assert.True(SpinWait.SpinUntil(() => log.Shortage is null, Generous), "room was not noticed");
         Assert.Equal(AppendOutcome.Committed, await log.Append(Puts(1, valueBytes: 2000)));
         Assert.Equal(revision + 1, _replica.State.Revision);
     }
@@ -204,7 +204,7 @@ public sealed class CommitLogTests : IDisposable
         await log.Append(Puts(1));
         _store.IsFull = true;
         var durable = log.Append(Puts(1, prefix: "durable"));
-        Assert.True(SpinWait.SpinUntil(() => _store.Refusals > 0, TimeSpan.FromSeconds(60)), "the store was not asked");
+        Assert.True(SpinWait.SpinUntil(() => _store.Refusals > 0, Generous), "the store was not asked");
         var late = await Assert.ThrowsAsync<EtcdException>(() => log.Append(Puts(1, prefix: "late")));
         Assert.Equal((EtcdError.NoSpace, false), (late.Error, late.OutcomeUnknown));
         Assert.NotNull(log.Shortage);
@@ -225,7 +225,7 @@ public sealed class CommitLogTests : IDisposable
         await log.Append(Puts(1));
         _store.IsFull = true;
         var durable = log.Append(Puts(1, prefix: "durable"));
-        Assert.True(SpinWait.SpinUntil(() => _store.Refusals > 0, TimeSpan.FromSeconds(60)), "the store was not asked");
+        Assert.True(SpinWait.SpinUntil(() => _store.Refusals > 0, Generous), "the store was not asked");
         log.Dispose();
         Assert.True((await Assert.ThrowsAsync<EtcdException>(() => durable)).OutcomeUnknown);
 

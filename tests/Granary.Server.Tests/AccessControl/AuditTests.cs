@@ -1,7 +1,6 @@
 using System.Collections.Concurrent;
 using System.Net;
 using System.Text.Json;
-using Google.Protobuf;
 using Granary.Protos;
 using Granary.TestSupport;
 using Grpc.Core;
@@ -151,15 +150,14 @@ public sealed class AuditTests : IDisposable
     [Fact]
     public async Task An_unwritable_file_is_reported_at_startup()
     {
-        await using var server = TestSupport.Server.NotStarted(Product.Granary, "--audit-log", Path.Combine(_directory, "nowhere", "audit.log"));
+        await using var server = TestSupport.Server.NotStarted(
+            Product.Granary, "--audit-log", Path.Combine(_directory, "nowhere", "audit.log"));
         var refusal = await server.StartExpectingRefusal(Stop);
         Assert.Equal(1, refusal.ExitCode);
         Assert.Contains("--audit-log", refusal.Said, StringComparison.Ordinal);
     }
 
     private static PutRequest Put(string key) => new() { Key = Bytes(key), Value = Bytes(Value) };
-
-    private static ByteString Bytes(string text) => ByteString.CopyFromUtf8(text);
 
     private static string Summary(string line)
     {

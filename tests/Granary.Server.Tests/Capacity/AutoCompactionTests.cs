@@ -12,8 +12,6 @@ namespace Granary.Server.Tests.Capacity;
 /// <summary>When and to which revision a server compacts automatically, on a fake clock.</summary>
 public sealed class AutoCompactionTests
 {
-    private static readonly TimeSpan Generous = TimeSpan.FromSeconds(60);
-
     private static CancellationToken Stop => TestContext.Current.CancellationToken;
 
     [Fact]

@@ -22,8 +22,6 @@ public sealed class LargeResponseTests
     // Together that is far less than all responses would take.
     private const long Begun = 1280L << 20;
 
-    private static readonly TimeSpan Generous = TimeSpan.FromSeconds(120);
-
     // The responses are counted but not parsed, since this process is not the one being measured.
     private static readonly Marshaller<Size> Counted = new(
         static (_, _) => throw new NotSupportedException(), static context => new Size(context.PayloadAsReadOnlySequence().Length));
@@ -118,7 +116,7 @@ public sealed class LargeResponseTests
                 Assert.Equal(StatusCode.DeadlineExceeded, (await Assert.ThrowsAsync<RpcException>(() => write)).StatusCode);
             }
 
-            await Eventually.Holds("nobody waits", async () => await Metric(server, "granary_answers_waiting") == 0, Generous, Stop);
+            await Eventually.Holds("nobody waits", async () => await Metric(server, "granary_answers_waiting") == 0, Extended, Stop);
             Assert.Equal(0, (await kv.RangeAsync(new RangeRequest { Key = written.Key }, cancellationToken: Stop)).Count);
             Assert.Equal(Values, (await kv.RangeAsync(new RangeRequest { Key = Key(0), RangeEnd = ByteString.CopyFromUtf8("l"), CountOnly = true }, cancellationToken: Stop)).Count);
         }
@@ -127,7 +125,7 @@ public sealed class LargeResponseTests
         Assert.Equal(Values + 1, answer.Responses[1].ResponseRange.Count);
         var deleted = await kv.DeleteRangeAsync(delete, cancellationToken: Stop);
         Assert.Equal((Values + 1, answer.Header.Revision + 1), (deleted.PrevKvs.Count, deleted.Header.Revision));
-        await Eventually.Holds("all is given back", async () => await Metric(server, "granary_answers_memory_bytes") == 0, Generous, Stop);
+        await Eventually.Holds("all is given back", async () => await Metric(server, "granary_answers_memory_bytes") == 0, Extended, Stop);
     }
 
     [Fact]
@@ -142,13 +140,13 @@ public sealed class LargeResponseTests
             var late = await Assert.ThrowsAsync<RpcException>(
                 async () => await kv.RangeAsync(Everything, deadline: DateTime.UtcNow.AddMilliseconds(300), cancellationToken: Stop));
             Assert.Equal(StatusCode.DeadlineExceeded, late.StatusCode);
-            await Eventually.Holds("nobody waits", async () => await Metric(server, "granary_answers_waiting") == 0, Generous, Stop);
+            await Eventually.Holds("nobody waits", async () => await Metric(server, "granary_answers_waiting") == 0, Extended, Stop);
             Assert.Equal(1, (await kv.RangeAsync(new RangeRequest { Key = Key(0) }, cancellationToken: Stop)).Count);
         }
 
         // The slow client has disconnected.
         Assert.Equal(Values, (await kv.RangeAsync(Everything, cancellationToken: Stop)).Count);
-        await Eventually.Holds("all is given back", async () => await Metric(server, "granary_answers_memory_bytes") == 0, Generous, Stop);
+        await Eventually.Holds("all is given back", async () => await Metric(server, "granary_answers_memory_bytes") == 0, Extended, Stop);
     }
 
     [Fact]
@@ -158,7 +156,8 @@ public sealed class LargeResponseTests
         await Fill(server);
         using (await TakeTheBudget(server))
         {
-            var answer = await new KV.KVClient(server.Channel).RangeAsync(Everything, deadline: DateTime.UtcNow + Generous, cancellationToken: Stop);
+            var answer = await new KV.KVClient(server.Channel).RangeAsync(
+                Everything, deadline: DateTime.UtcNow + Extended, cancellationToken: Stop);
             Assert.Equal(Values, answer.Count);
         }
     }
@@ -176,7 +175,7 @@ public sealed class LargeResponseTests
         };
         request.Content.Headers.ContentType = new("application/grpc");
         var answer = await slow.SendAsync(request, HttpCompletionOption.ResponseHeadersRead, Stop);
-        await Eventually.Holds("the budget is taken", async () => await Metric(server, "granary_answers_memory_bytes") > 0, Generous, Stop);
+        await Eventually.Holds("the budget is taken", async () => await Metric(server, "granary_answers_memory_bytes") > 0, Extended, Stop);
         return new Unread(slow, answer);
     }
 

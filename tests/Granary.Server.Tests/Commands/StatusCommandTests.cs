@@ -13,8 +13,6 @@ namespace Granary.Server.Tests.Commands;
 /// <summary>Output for operators and supervisors: granary status, shell completion, and systemd notifications.</summary>
 public sealed class StatusCommandTests
 {
-    private static readonly TimeSpan Generous = TimeSpan.FromSeconds(60);
-
     private static CancellationToken Stop => TestContext.Current.CancellationToken;
 
     [Fact]

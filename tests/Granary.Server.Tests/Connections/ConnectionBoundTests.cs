@@ -15,8 +15,6 @@ public sealed class ConnectionBoundTests
 {
     private const int Most = 20;
 
-    private static readonly TimeSpan Generous = TimeSpan.FromSeconds(60);
-
     private static CancellationToken Stop => TestContext.Current.CancellationToken;
 
     [Fact]

@@ -19,8 +19,6 @@ public sealed class OverloadTests
     // The occasional delay of a busy machine. A lower bound would measure the machine instead of the server.
     private const double NoiseMilliseconds = 250;
 
-    private static readonly TimeSpan Generous = TimeSpan.FromSeconds(120);
-
     private static CancellationToken Stop => TestContext.Current.CancellationToken;
 
     [Fact]
@@ -61,7 +59,7 @@ public sealed class OverloadTests
                 await WellBehaved(kv);
                 return ServerMemory.Resident(server) < before + (128 << 20);
             },
-            Generous,
+            Extended,
             Stop);
     }
 

@@ -14,8 +14,6 @@ namespace Granary.Server.Tests.Embedding;
 /// <summary>Grains and services in a server's process call the store, and get the same results as a gRPC client.</summary>
 public sealed class InClusterTests
 {
-    private static readonly TimeSpan Generous = TimeSpan.FromSeconds(60);
-
     private static CancellationToken Stop => TestContext.Current.CancellationToken;
 
     [Fact]

@@ -14,8 +14,6 @@ public sealed class LargeDeletionTests
     private const int Many = 100_000;
     private const int KeysPerTxn = 100;
 
-    private static readonly TimeSpan Generous = TimeSpan.FromSeconds(60);
-
     private static CancellationToken Stop => TestContext.Current.CancellationToken;
 
     [Theory]
@@ -44,7 +42,7 @@ public sealed class LargeDeletionTests
             while (!done.IsCancellationRequested)
             {
                 var start = Stopwatch.GetTimestamp();
-                await server.Kv.PutAsync(new PutRequest { Key = Key("other") }, cancellationToken: Stop);
+                await server.Kv.PutAsync(new PutRequest { Key = Bytes("other") }, cancellationToken: Stop);
                 slowest = TimeSpan.FromTicks(Math.Max(slowest.Ticks, Stopwatch.GetElapsedTime(start).Ticks));
                 beside += server.Replica.HasDeferred ? 1 : 0;
             }
@@ -98,7 +96,7 @@ public sealed class LargeDeletionTests
                 var random = new Random(seed + i);
                 while (!deleted.IsCancellationRequested)
                 {
-                    var key = Key(Name(random.Next(Keys)));
+                    var key = Bytes(Name(random.Next(Keys)));
                     await (random.Next(3) == 0
                         ? server.Kv.DeleteRangeAsync(new DeleteRangeRequest { Key = key }, cancellationToken: Stop).ResponseAsync
                         : (Task)server.Kv.PutAsync(new PutRequest { Key = key }, cancellationToken: Stop).ResponseAsync);
@@ -113,7 +111,7 @@ public sealed class LargeDeletionTests
             await leases.LeaseRevokeAsync(new LeaseRevokeRequest { ID = 7 }, cancellationToken: Stop);
             await deleted.CancelAsync();
             await Task.WhenAll(writing);
-            last = (await server.Kv.PutAsync(new PutRequest { Key = Key("k-last") }, cancellationToken: Stop)).Header.Revision;
+            last = (await server.Kv.PutAsync(new PutRequest { Key = Bytes("k-last") }, cancellationToken: Stop)).Header.Revision;
         }
 
         // The watcher's events account for every change.
@@ -155,12 +153,13 @@ public sealed class LargeDeletionTests
         using var watch = await Watch(server, fragment: false, prevKv: true);
         using var without = await Watch(server, fragment: false);
         var revision = (await leases.LeaseRevokeAsync(new LeaseRevokeRequest { ID = 7 }, cancellationToken: Stop)).Header.Revision;
-        var again = await server.Kv.PutAsync(new PutRequest { Key = Key(Name(0)) }, cancellationToken: Stop);
-        await server.Kv.DeleteRangeAsync(new DeleteRangeRequest { Key = Key(Name(0)) }, cancellationToken: Stop);
+        var again = await server.Kv.PutAsync(new PutRequest { Key = Bytes(Name(0)) }, cancellationToken: Stop);
+        await server.Kv.DeleteRangeAsync(new DeleteRangeRequest { Key = Bytes(Name(0)) }, cancellationToken: Stop);
 
         var events = (await ReadAll(watch, Keys + 1)).SelectMany(response => response.Events).ToList();
         Assert.All(events.Take(Keys), change => Assert.Equal(
-            (revision, Key("v"), 7, change.Kv.Key), (change.Kv.ModRevision, change.PrevKv.Value, change.PrevKv.Lease, change.PrevKv.Key)));
+            (revision, Bytes("v"), 7, change.Kv.Key),
+            (change.Kv.ModRevision, change.PrevKv.Value, change.PrevKv.Lease, change.PrevKv.Key)));
         Assert.Equal((revision + 2, again.Header.Revision), (events[Keys].Kv.ModRevision, events[Keys].PrevKv.ModRevision));
         Assert.DoesNotContain((await ReadAll(without, Keys + 1)).SelectMany(response => response.Events), change => change.PrevKv is not null);
     }
@@ -173,13 +172,17 @@ public sealed class LargeDeletionTests
         var value = ByteString.CopyFrom(new byte[1_400_000]);
         for (var i = 0; i < LargeValues; i++)
         {
-            await server.Kv.PutAsync(new PutRequest { Key = Key(Name(i)), Value = value }, cancellationToken: Stop);
+            await server.Kv.PutAsync(new PutRequest { Key = Bytes(Name(i)), Value = value }, cancellationToken: Stop);
         }
 
         // The request is small, but it writes each of the values again.
         var tooLarge = new TxnRequest
         {
-            Success = { Enumerable.Range(0, LargeValues).Select(i => new RequestOp { RequestPut = new PutRequest { Key = Key(Name(i)), IgnoreValue = true } }) },
+            Success =
+            {
+                Enumerable.Range(0, LargeValues).Select(
+                    i => new RequestOp { RequestPut = new PutRequest { Key = Bytes(Name(i)), IgnoreValue = true } }),
+            },
         };
         using var counters = new Counters(server);
         var latch = server.Latches.Open(TimeSpan.FromMinutes(5));
@@ -189,7 +192,9 @@ public sealed class LargeDeletionTests
         {
             calls.Add(i == 3
                 ? Revision(server.Kv.TxnAsync(tooLarge, cancellationToken: Stop).ResponseAsync, txn => txn.Header)
-                : Revision(server.Kv.PutAsync(new PutRequest { Key = Key("small" + i) }, cancellationToken: Stop).ResponseAsync, put => put.Header));
+                : Revision(
+                    server.Kv.PutAsync(new PutRequest { Key = Bytes("small" + i) }, cancellationToken: Stop).ResponseAsync,
+                    put => put.Header));
             await Eventually.Holds("it waits", () => Task.FromResult(counters["granary.writes.queued"] == calls.Count), Generous, Stop);
         }
 
@@ -198,13 +203,13 @@ public sealed class LargeDeletionTests
         Assert.Equal((StatusCode.InvalidArgument, "etcdserver: request is too large"), (error.StatusCode, error.Status.Detail));
         calls.RemoveAt(3);
         Assert.Equal(Enumerable.Range(LargeValues + 2, 6).Select(revision => (long)revision), await Task.WhenAll(calls));
-        var unchanged = await server.Kv.RangeAsync(new RangeRequest { Key = Key(Name(0)) }, cancellationToken: Stop);
+        var unchanged = await server.Kv.RangeAsync(new RangeRequest { Key = Bytes(Name(0)) }, cancellationToken: Stop);
         Assert.Equal(1, Assert.Single(unchanged.Kvs).Version);
 
         static async Task<long> Revision<T>(Task<T> call, Func<T, ResponseHeader> header) => header(await call).Revision;
     }
 
-    private static DeleteRangeRequest All { get; } = new() { Key = Key("k"), RangeEnd = Key("l") };
+    private static DeleteRangeRequest All { get; } = new() { Key = Bytes("k"), RangeEnd = Bytes("l") };
 
     private static RangeRequest Count(long revision) => new() { Key = All.Key, RangeEnd = All.RangeEnd, CountOnly = true, Revision = revision };
 
@@ -216,7 +221,7 @@ public sealed class LargeDeletionTests
             for (var txn = Interlocked.Increment(ref next); txn < count / KeysPerTxn; txn = Interlocked.Increment(ref next))
             {
                 var puts = Enumerable.Range(txn * KeysPerTxn, KeysPerTxn)
-                    .Select(i => new RequestOp { RequestPut = new PutRequest { Key = Key(Name(i)), Value = Key("v"), Lease = 7 } });
+                    .Select(i => new RequestOp { RequestPut = new PutRequest { Key = Bytes(Name(i)), Value = Bytes("v"), Lease = 7 } });
                 await server.Kv.TxnAsync(new TxnRequest { Success = { puts } }, cancellationToken: Stop);
             }
         }));
@@ -257,8 +262,6 @@ public sealed class LargeDeletionTests
     // Long enough that the events of all keys exceed one message.
     private static string Name(int i) => $"k{i:D6}/one-of-very-many";
 
-    private static ByteString Key(string key) => ByteString.CopyFromUtf8(key);
-
     /// <summary>Measures the managed heap, which all tests in the process share.</summary>
     [Collection(AloneInProcess.Name)]
     [Trait(Tier.Name, Tier.Full)]
@@ -280,7 +283,7 @@ public sealed class LargeDeletionTests
             {
                 for (var i = Interlocked.Increment(ref next); i < Keys; i = Interlocked.Increment(ref next))
                 {
-                    await server.Kv.PutAsync(new PutRequest { Key = Key(Name(i)), Value = value, Lease = 7 }, cancellationToken: Stop);
+                    await server.Kv.PutAsync(new PutRequest { Key = Bytes(Name(i)), Value = value, Lease = 7 }, cancellationToken: Stop);
                 }
             }));
             using var watch = await Watch(server, fragment: false);

@@ -7,7 +7,6 @@ namespace Granary.Server.Tests.KeyRanges;
 /// <summary>Writers wake the activation of a range's grain directly. When Orleans deactivates it, the next activation takes over.</summary>
 public sealed class RangeActivationTests
 {
-    private static readonly TimeSpan Generous = TimeSpan.FromSeconds(60);
     private static readonly ByteString Key = ByteString.CopyFromUtf8("key");
 
     private static CancellationToken Stop => TestContext.Current.CancellationToken;

@@ -46,7 +46,7 @@ public sealed class RangesTests
         string[] accounts = ["a", "b", "c"];
         foreach (var account in accounts)
         {
-            await server.Kv.PutAsync(new PutRequest { Key = Key(account), Value = Key("100") }, cancellationToken: Stop);
+            await server.Kv.PutAsync(new PutRequest { Key = Bytes(account), Value = Bytes("100") }, cancellationToken: Stop);
         }
 
         var seed = Random.Shared.Next();
@@ -56,7 +56,7 @@ public sealed class RangesTests
         {
             while (!done.IsCancellationRequested)
             {
-                var all = await server.Kv.RangeAsync(new RangeRequest { Key = Key("a"), RangeEnd = Key("d") }, cancellationToken: Stop);
+                var all = await server.Kv.RangeAsync(new RangeRequest { Key = Bytes("a"), RangeEnd = Bytes("d") }, cancellationToken: Stop);
                 Assert.Equal(300, all.Kvs.Sum(pair => int.Parse(pair.Value.ToStringUtf8(), System.Globalization.CultureInfo.InvariantCulture)));
             }
         }, Stop);
@@ -87,7 +87,7 @@ public sealed class RangesTests
         async Task DeleteMany(bool byLease)
         {
             var lease = (await leases.LeaseGrantAsync(new LeaseGrantRequest { TTL = 600 }, cancellationToken: Stop)).ID;
-            var (start, end) = (Key($"c/{byLease}/"), Key($"c/{byLease}0"));
+            var (start, end) = (Bytes($"c/{byLease}/"), Bytes($"c/{byLease}0"));
             await Keyspaces.Fill(server.Kv, start.ToStringUtf8(), 3000, lease: lease);
             await (byLease
                 ? leases.LeaseRevokeAsync(new LeaseRevokeRequest { ID = lease }, cancellationToken: Stop).ResponseAsync
@@ -102,7 +102,7 @@ public sealed class RangesTests
         await using var server = await Start(withChurn: false);
         using var client = new Client.GranaryClient(server.Address);
         await client.Administration.Keyspace.SplitRangeAsync("m", Stop);
-        var response = await server.Writer(range: 1).Put(new PutRequest { Key = Key("z") }, Mvcc.Auth.Caller.Server, Stop);
+        var response = await server.Writer(range: 1).Put(new PutRequest { Key = Bytes("z") }, Mvcc.Auth.Caller.Server, Stop);
         Assert.Equal(response.Header.Revision, (await client.GetAsync("z", cancellationToken: Stop))!.ModRevision);
     }
 
@@ -133,14 +133,27 @@ public sealed class RangesTests
         await using var server = await Start(withChurn: false);
         using var client = new Client.GranaryClient(server.Address);
         await Keyspaces.Fill(server.Kv, "heavy/data/", 300);
-        var compare = new Compare { Key = Key("heavy/data/"), RangeEnd = Key("heavy/data0"), Target = Compare.Types.CompareTarget.Version, Result = Compare.Types.CompareResult.Greater, Version = 0 };
-        var expensive = new TxnRequest { Compare = { Enumerable.Repeat(compare, 100) }, Success = { new RequestOp { RequestPut = new PutRequest { Key = Key("heavy/result") } } } };
+        var compare = new Compare
+        {
+            Key = Bytes("heavy/data/"),
+            RangeEnd = Bytes("heavy/data0"),
+            Target = Compare.Types.CompareTarget.Version,
+            Result = Compare.Types.CompareResult.Greater,
+            Version = 0,
+        };
+        var expensive = new TxnRequest
+        {
+            Compare = { Enumerable.Repeat(compare, 100) },
+            Success = { new RequestOp { RequestPut = new PutRequest { Key = Bytes("heavy/result") } } },
+        };
         using var done = new CancellationTokenSource();
         var load = Task.WhenAll(Enumerable.Range(0, 12).Select(async client =>
         {
             while (!done.IsCancellationRequested)
             {
-                await (client < 8 ? server.Kv.TxnAsync(expensive, cancellationToken: Stop).ResponseAsync : (Task)server.Kv.PutAsync(new PutRequest { Key = Key("light/1") }, cancellationToken: Stop).ResponseAsync);
+                await (client < 8
+                    ? server.Kv.TxnAsync(expensive, cancellationToken: Stop).ResponseAsync
+                    : (Task)server.Kv.PutAsync(new PutRequest { Key = Bytes("light/1") }, cancellationToken: Stop).ResponseAsync);
             }
         }));
         await Eventually.Holds(
@@ -176,7 +189,7 @@ public sealed class RangesTests
         {
             for (var i = 0; i < 1000; i++)
             {
-                activity.Record(new PutRequest { Key = Key($"{"ab"[i % 2]}/{i}") }, Stopwatch.Frequency / 1000, Stopwatch.GetTimestamp());
+                activity.Record(new PutRequest { Key = Bytes($"{"ab"[i % 2]}/{i}") }, Stopwatch.Frequency / 1000, Stopwatch.GetTimestamp());
             }
 
             return planner.Next(server.Replica.State.Ranges!, _ => activity, TimeSpan.FromSeconds(1))?.Change.Key.ToStringUtf8();
@@ -204,8 +217,8 @@ public sealed class RangesTests
                 continue;
             }
 
-            var source = (await server.Kv.RangeAsync(new RangeRequest { Key = Key(from) }, cancellationToken: Stop)).Kvs[0];
-            var target = (await server.Kv.RangeAsync(new RangeRequest { Key = Key(to) }, cancellationToken: Stop)).Kvs[0];
+            var source = (await server.Kv.RangeAsync(new RangeRequest { Key = Bytes(from) }, cancellationToken: Stop)).Kvs[0];
+            var target = (await server.Kv.RangeAsync(new RangeRequest { Key = Bytes(to) }, cancellationToken: Stop)).Kvs[0];
             var txn = new TxnRequest { Compare = { Unchanged(source), Unchanged(target) }, Success = { Changed(source, -1), Changed(target, 1) } };
             made += (await server.Kv.TxnAsync(txn, cancellationToken: Stop)).Succeeded ? 1 : 0;
         }
@@ -217,7 +230,14 @@ public sealed class RangesTests
     private static RequestOp Changed(KeyValue pair, int by)
     {
         var value = int.Parse(pair.Value.ToStringUtf8(), System.Globalization.CultureInfo.InvariantCulture) + by;
-        return new RequestOp { RequestPut = new PutRequest { Key = pair.Key, Value = Key(value.ToString(System.Globalization.CultureInfo.InvariantCulture)) } };
+        return new RequestOp
+        {
+            RequestPut = new PutRequest
+            {
+                Key = pair.Key,
+                Value = Bytes(value.ToString(System.Globalization.CultureInfo.InvariantCulture)),
+            },
+        };
     }
 
     private static async Task<string> Answer(InProcessServer server, IMessage request)
@@ -242,6 +262,4 @@ public sealed class RangesTests
             return exception.Status.Detail;
         }
     }
-
-    private static ByteString Key(string text) => ByteString.CopyFromUtf8(text);
 }

@@ -12,8 +12,6 @@ public sealed class LeasePauseTests
 {
     private const int TtlSeconds = 5;
 
-    private static readonly TimeSpan Generous = TimeSpan.FromSeconds(60);
-
     private static CancellationToken Stop => TestContext.Current.CancellationToken;
 
     [Fact]

@@ -14,8 +14,6 @@ namespace Granary.Server.Tests.Leases;
 /// <summary>Leases across restarts, across several ranges, and under contention.</summary>
 public sealed class LeaseTests
 {
-    private static readonly TimeSpan Generous = TimeSpan.FromSeconds(60);
-
     private static CancellationToken Stop => TestContext.Current.CancellationToken;
 
     [Fact]
@@ -33,9 +31,9 @@ public sealed class LeaseTests
                 {
                     try
                     {
-                        var key = Key($"{(char)('a' + (i % 4))}{i}.{n % 3}");
+                        var key = Bytes($"{(char)('a' + (i % 4))}{i}.{n % 3}");
                         await (n % 3 == 2
-                            ? server.Kv.TxnAsync(Puts(lease, key, Key("a"), Key("d")), cancellationToken: Stop).ResponseAsync
+                            ? server.Kv.TxnAsync(Puts(lease, key, Bytes("a"), Bytes("d")), cancellationToken: Stop).ResponseAsync
                             : (Task)server.Kv.PutAsync(new PutRequest { Key = key, Lease = lease }, cancellationToken: Stop).ResponseAsync);
                     }
                     catch (RpcException exception)
@@ -90,8 +88,8 @@ public sealed class LeaseTests
             var leases = new Lease.LeaseClient(server.Channel);
             await leases.LeaseGrantAsync(new LeaseGrantRequest { ID = 1, TTL = 15 }, cancellationToken: Stop);
             await leases.LeaseGrantAsync(new LeaseGrantRequest { ID = 2, TTL = 500 }, cancellationToken: Stop);
-            await server.Kv.PutAsync(new PutRequest { Key = Key("short"), Lease = 1 }, cancellationToken: Stop);
-            await server.Kv.PutAsync(new PutRequest { Key = Key("long"), Lease = 2 }, cancellationToken: Stop);
+            await server.Kv.PutAsync(new PutRequest { Key = Bytes("short"), Lease = 1 }, cancellationToken: Stop);
+            await server.Kv.PutAsync(new PutRequest { Key = Bytes("long"), Lease = 2 }, cancellationToken: Stop);
         }
 
         var start = Stopwatch.GetTimestamp();
@@ -103,11 +101,11 @@ public sealed class LeaseTests
             Assert.InRange(left.TTL, 490, 500);
             await Eventually.Holds(
                 "the short one ends",
-                async () => (await server.Kv.RangeAsync(new RangeRequest { Key = Key("short") }, cancellationToken: Stop)).Count == 0,
+                async () => (await server.Kv.RangeAsync(new RangeRequest { Key = Bytes("short") }, cancellationToken: Stop)).Count == 0,
                 Generous,
                 Stop);
             Assert.True(Stopwatch.GetElapsedTime(start) > TimeSpan.FromSeconds(15), "it did not get its full time");
-            Assert.Equal(1, (await server.Kv.RangeAsync(new RangeRequest { Key = Key("long") }, cancellationToken: Stop)).Count);
+            Assert.Equal(1, (await server.Kv.RangeAsync(new RangeRequest { Key = Bytes("long") }, cancellationToken: Stop)).Count);
         }
 
         Directory.Delete(directory, recursive: true);
@@ -125,7 +123,7 @@ public sealed class LeaseTests
         await Task.WhenAll(Enumerable.Range(1, 1000).Select(async i =>
         {
             var lease = (await new Lease.LeaseClient(server.Channel).LeaseGrantAsync(new LeaseGrantRequest { TTL = 600 }, cancellationToken: Stop)).ID;
-            var held = await locks.LockAsync(new LockRequest { Name = Key("one"), Lease = lease }, cancellationToken: Stop);
+            var held = await locks.LockAsync(new LockRequest { Name = Bytes("one"), Lease = lease }, cancellationToken: Stop);
             Assert.Equal(1, Interlocked.Increment(ref holders));
             var own = await server.Kv.RangeAsync(new RangeRequest { Key = held.Key }, cancellationToken: Stop);
             order.Enqueue(own.Kvs[0].CreateRevision);
@@ -148,7 +146,7 @@ public sealed class LeaseTests
             await leases.LeaseGrantAsync(new LeaseGrantRequest { ID = id, TTL = 600 }, cancellationToken: Stop);
         }
 
-        var name = Key("l");
+        var name = Bytes("l");
         var first = await locks.LockAsync(new LockRequest { Name = name, Lease = 1 }, cancellationToken: Stop);
         var second = locks.LockAsync(new LockRequest { Name = name, Lease = 2 }, cancellationToken: Stop).ResponseAsync;
         await Waits(server, 2);
@@ -172,7 +170,7 @@ public sealed class LeaseTests
         var locks = new Protos.Concurrency.Lock.LockClient(server.Channel);
         var elections = new Election.ElectionClient(server.Channel);
         var holder = await leases.LeaseGrantAsync(new LeaseGrantRequest { TTL = 3600 }, cancellationToken: Stop);
-        await locks.LockAsync(new LockRequest { Name = Key("l"), Lease = holder.ID }, cancellationToken: Stop);
+        await locks.LockAsync(new LockRequest { Name = Bytes("l"), Lease = holder.ID }, cancellationToken: Stop);
 
         // The batch has been evaluated when this is recorded, and its flush has not begun.
         CancellationTokenSource? leaving = null;
@@ -195,8 +193,9 @@ public sealed class LeaseTests
             var revision = server.Replica.State.Revision;
             var leave = leaving = new CancellationTokenSource();
             await Assert.ThrowsAsync<RpcException>(() => isElection
-                ? elections.CampaignAsync(new CampaignRequest { Name = Key("l"), Lease = id }, cancellationToken: leave.Token).ResponseAsync
-                : locks.LockAsync(new LockRequest { Name = Key("l"), Lease = id }, cancellationToken: leave.Token).ResponseAsync);
+                ? elections.CampaignAsync(
+                    new CampaignRequest { Name = Bytes("l"), Lease = id }, cancellationToken: leave.Token).ResponseAsync
+                : locks.LockAsync(new LockRequest { Name = Bytes("l"), Lease = id }, cancellationToken: leave.Token).ResponseAsync);
             await Eventually.Holds("its key is put and deleted", () => Task.FromResult(server.Replica.State.Revision == revision + 2), Generous, Stop);
         }
 
@@ -209,9 +208,10 @@ public sealed class LeaseTests
         var server = await InProcessServer.Start(Stop);
         using var channel = Channels.To("http://" + server.Channel.Target);
         var locks = new Protos.Concurrency.Lock.LockClient(channel);
-        await locks.LockAsync(new LockRequest { Name = Key("l") }, cancellationToken: Stop);
-        var locking = locks.LockAsync(new LockRequest { Name = Key("l") }, cancellationToken: Stop).ResponseAsync;
-        var campaigning = new Election.ElectionClient(channel).CampaignAsync(new CampaignRequest { Name = Key("l") }, cancellationToken: Stop).ResponseAsync;
+        await locks.LockAsync(new LockRequest { Name = Bytes("l") }, cancellationToken: Stop);
+        var locking = locks.LockAsync(new LockRequest { Name = Bytes("l") }, cancellationToken: Stop).ResponseAsync;
+        var campaigning = new Election.ElectionClient(channel).CampaignAsync(
+            new CampaignRequest { Name = Bytes("l") }, cancellationToken: Stop).ResponseAsync;
         await Waits(server, 3);
         var start = Stopwatch.GetTimestamp();
         await server.DisposeAsync();
@@ -261,7 +261,12 @@ public sealed class LeaseTests
         await watch.RequestStream.WriteAsync(
             new WatchRequest
             {
-                CreateRequest = new WatchCreateRequest { Key = Key("lease/"), RangeEnd = Key("lease0"), Filters = { WatchCreateRequest.Types.FilterType.Noput } },
+                CreateRequest = new WatchCreateRequest
+                {
+                    Key = Bytes("lease/"),
+                    RangeEnd = Bytes("lease0"),
+                    Filters = { WatchCreateRequest.Types.FilterType.Noput },
+                },
             },
             Stop);
         Assert.True(await watch.ResponseStream.MoveNext(Stop));
@@ -270,7 +275,7 @@ public sealed class LeaseTests
         {
             while (!gone.IsCancellationRequested)
             {
-                await server.Kv.PutAsync(new PutRequest { Key = Key($"other/{client}") }, cancellationToken: Stop);
+                await server.Kv.PutAsync(new PutRequest { Key = Bytes($"other/{client}") }, cancellationToken: Stop);
             }
         }, Stop)).ToArray();
 
@@ -280,7 +285,7 @@ public sealed class LeaseTests
         {
             renewedAt[i] = Stopwatch.GetTimestamp();
             await leases.LeaseGrantAsync(new LeaseGrantRequest { ID = i + 1, TTL = TtlSeconds(i) }, cancellationToken: Stop);
-            await server.Kv.PutAsync(new PutRequest { Key = Key($"lease/{i}"), Lease = i + 1 }, cancellationToken: Stop);
+            await server.Kv.PutAsync(new PutRequest { Key = Bytes($"lease/{i}"), Lease = i + 1 }, cancellationToken: Stop);
         }));
         using var stream = leases.LeaseKeepAlive(cancellationToken: Stop);
         for (var round = 0; round < 3; round++)
@@ -361,7 +366,8 @@ public sealed class LeaseTests
 
     private static Task Waits(InProcessServer server, int keys) => Eventually.Holds(
         $"{keys} keys wait",
-        async () => (await server.Kv.RangeAsync(new RangeRequest { Key = Key("l/"), RangeEnd = Key("l0") }, cancellationToken: Stop)).Count == keys,
+        async () => (await server.Kv.RangeAsync(
+            new RangeRequest { Key = Bytes("l/"), RangeEnd = Bytes("l0") }, cancellationToken: Stop)).Count == keys,
         Generous,
         Stop);
 
@@ -369,6 +375,4 @@ public sealed class LeaseTests
     {
         Success = { keys.Distinct().Select(key => new RequestOp { RequestPut = new PutRequest { Key = key, Lease = lease } }) },
     };
-
-    private static ByteString Key(string key) => ByteString.CopyFromUtf8(key);
 }

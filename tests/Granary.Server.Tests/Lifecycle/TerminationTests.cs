@@ -6,8 +6,6 @@ namespace Granary.Server.Tests.Lifecycle;
 /// <summary>A termination signal can arrive at any time.</summary>
 public sealed class TerminationTests
 {
-    private static readonly TimeSpan Generous = TimeSpan.FromSeconds(60);
-
     private static CancellationToken Stop => TestContext.Current.CancellationToken;
 
     [Theory]

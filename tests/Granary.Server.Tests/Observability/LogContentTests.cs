@@ -8,14 +8,13 @@ namespace Granary.Server.Tests.Observability;
 [Trait(Tier.Name, Tier.Native)]
 public sealed class LogContentTests
 {
-    private static readonly TimeSpan Generous = TimeSpan.FromSeconds(60);
-
     private static CancellationToken Stop => TestContext.Current.CancellationToken;
 
     [Fact]
     public async Task Slow_requests_are_logged_at_a_limited_rate()
     {
-        await using var server = await TestSupport.Server.Start(Product.Granary, Stop, "--warning-apply-duration=1ns", "--experimental-warning-unary-request-duration=1ns");
+        await using var server = await TestSupport.Server.Start(
+            Product.Granary, Stop, "--warning-apply-duration=1ns", "--experimental-warning-unary-request-duration=1ns");
         await Eventually.Holds(
             "messages are suppressed",
             async () =>
@@ -32,7 +31,8 @@ public sealed class LogContentTests
     [Fact]
     public async Task The_debug_level_raises_no_false_alarm()
     {
-        await using var server = await TestSupport.Server.Start(Product.Granary, Stop, "--log-level=debug", "--warning-apply-duration=1m", "--warning-unary-request-duration=1m");
+        await using var server = await TestSupport.Server.Start(
+            Product.Granary, Stop, "--log-level=debug", "--warning-apply-duration=1m", "--warning-unary-request-duration=1m");
         using (var watch = new Watch.WatchClient(server.Channel).Watch(cancellationToken: Stop))
         {
             await watch.RequestStream.WriteAsync(new WatchRequest { CreateRequest = new WatchCreateRequest { Key = ByteString.CopyFromUtf8("a") } }, Stop);

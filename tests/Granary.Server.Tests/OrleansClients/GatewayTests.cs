@@ -14,8 +14,6 @@ namespace Granary.Server.Tests.OrleansClients;
 /// <summary>The gateway of server processes: its settings, its TLS, and failover between members.</summary>
 public sealed class GatewayTests : IDisposable
 {
-    private static readonly TimeSpan Generous = TimeSpan.FromSeconds(120);
-
     private readonly string _directory = Directory.CreateTempSubdirectory("granary-gateway-").FullName;
 
     private static CancellationToken Stop => TestContext.Current.CancellationToken;
@@ -108,7 +106,10 @@ public sealed class GatewayTests : IDisposable
 
         var clusterId = "";
         await Eventually.Holds(
-            "the cluster ID is logged", () => Task.FromResult((clusterId = Regex.Match(group.Logs, @"with cluster ID ([\w-]+)").Groups[1].Value).Length > 0), Generous, Stop);
+            "the cluster ID is logged",
+            () => Task.FromResult((clusterId = Regex.Match(group.Logs, @"with cluster ID ([\w-]+)").Groups[1].Value).Length > 0),
+            Extended,
+            Stop);
         await using var client = await OrleansClientHost.Connect(
             gateways, clusterId, static client => client.Configure<GatewayOptions>(static list => list.GatewayListRefreshPeriod = TimeSpan.FromSeconds(1)));
         await using var updates = client.Store.WatchAsync(KeyRange.Prefix("key/"), new WatchOptions { StartRevision = 1 }, Stop).GetAsyncEnumerator(Stop);
@@ -120,7 +121,7 @@ public sealed class GatewayTests : IDisposable
             await Eventually.Holds(
                 "the leadership has moved",
                 async () => await Record.ExceptionAsync(() => client.Store.Administration.MoveLeaderAsync(member.Id, Stop)) is null,
-                Generous,
+                Extended,
                 Stop);
         }
 
@@ -150,9 +151,9 @@ public sealed class GatewayTests : IDisposable
                     GranaryException => false,
                     var other => throw new InvalidOperationException("The client has thrown an exception of another type.", other),
                 },
-                Generous,
+                Extended,
                 Stop);
-            Assert.True(await updates.MoveNextAsync().AsTask().WaitAsync(Generous, Stop));
+            Assert.True(await updates.MoveNextAsync().AsTask().WaitAsync(Extended, Stop));
             Assert.Equal(key, Assert.Single(updates.Current.Events).Key.ToString());
         }
     }

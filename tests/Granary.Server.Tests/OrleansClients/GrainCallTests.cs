@@ -20,8 +20,6 @@ namespace Granary.Server.Tests.OrleansClients;
 [Collection(AloneInProcess.Name)]
 public sealed class GrainCallTests
 {
-    private static readonly TimeSpan Generous = TimeSpan.FromSeconds(60);
-
     private readonly IPEndPoint _gateway = new(IPAddress.Loopback, LoopbackPorts.Take());
 
     private static CancellationToken Stop => TestContext.Current.CancellationToken;

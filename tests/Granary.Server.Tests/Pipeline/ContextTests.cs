@@ -10,7 +10,6 @@ namespace Granary.Server.Tests.Pipeline;
 /// <summary>A call's deadline and cancellation reach the grain and the scan, and an abandoned call leaves nothing running.</summary>
 public sealed class ContextTests
 {
-    private static readonly TimeSpan Generous = TimeSpan.FromSeconds(60);
     private static readonly RangeRequest Everything = new() { Key = ByteString.CopyFrom(0), RangeEnd = ByteString.CopyFrom(0) };
 
     private static CancellationToken Stop => TestContext.Current.CancellationToken;
@@ -63,9 +62,9 @@ public sealed class ContextTests
         await server.Writer().Latch(latch, Stop);
 
         using var cancel = new CancellationTokenSource();
-        var cancelled = server.Kv.PutAsync(new PutRequest { Key = Key("cancelled") }, cancellationToken: cancel.Token);
+        var cancelled = server.Kv.PutAsync(new PutRequest { Key = Bytes("cancelled") }, cancellationToken: cancel.Token);
         await Eventually.Holds("the put waits", () => Task.FromResult(counters["granary.writes.queued"] == 1), Generous, Stop);
-        var kept = server.Kv.PutAsync(new PutRequest { Key = Key("kept") }, cancellationToken: Stop);
+        var kept = server.Kv.PutAsync(new PutRequest { Key = Bytes("kept") }, cancellationToken: Stop);
         await Eventually.Holds("the second one waits", () => Task.FromResult(counters["granary.writes.queued"] == 2), Generous, Stop);
         await cancel.CancelAsync();
         Assert.Equal(StatusCode.Cancelled, (await Assert.ThrowsAsync<RpcException>(async () => await cancelled)).StatusCode);
@@ -85,7 +84,7 @@ public sealed class ContextTests
         await using var server = await InProcessServer.Start(Stop);
         for (var i = 0; i < 2000; i++)
         {
-            await server.Kv.PutAsync(new PutRequest { Key = Key("k" + i), Value = Key("v") }, cancellationToken: Stop);
+            await server.Kv.PutAsync(new PutRequest { Key = Bytes("k" + i), Value = Bytes("v") }, cancellationToken: Stop);
         }
 
         var seed = Random.Shared.Next();
@@ -116,14 +115,14 @@ public sealed class ContextTests
             });
 
         await NothingIsLeft(server, counters);
-        await server.Kv.PutAsync(new PutRequest { Key = Key("after") }, cancellationToken: Stop);
+        await server.Kv.PutAsync(new PutRequest { Key = Bytes("after") }, cancellationToken: Stop);
     }
 
     private static Task Call(InProcessServer server, int i, Random random, CancellationToken cancellationToken) => (i % 4) switch
     {
-        0 => server.Kv.PutAsync(new PutRequest { Key = Key("k" + random.Next(100)) }, cancellationToken: cancellationToken).ResponseAsync,
+        0 => server.Kv.PutAsync(new PutRequest { Key = Bytes("k" + random.Next(100)) }, cancellationToken: cancellationToken).ResponseAsync,
         1 => server.Kv.RangeAsync(Everything, cancellationToken: cancellationToken).ResponseAsync,
-        2 => server.Kv.DeleteRangeAsync(new DeleteRangeRequest { Key = Key("none") }, cancellationToken: cancellationToken).ResponseAsync,
+        2 => server.Kv.DeleteRangeAsync(new DeleteRangeRequest { Key = Bytes("none") }, cancellationToken: cancellationToken).ResponseAsync,
         _ => server.Kv.TxnAsync(new TxnRequest { Success = { new RequestOp { RequestRange = Everything } } }, cancellationToken: cancellationToken).ResponseAsync,
     };
 
@@ -146,10 +145,9 @@ public sealed class ContextTests
             async (chunk, token) =>
             {
                 var txn = new TxnRequest();
-                txn.Success.AddRange(chunk.Select(i => new RequestOp { RequestPut = new PutRequest { Key = Key($"key-{i:D9}"), Value = value } }));
+                txn.Success.AddRange(
+                    chunk.Select(i => new RequestOp { RequestPut = new PutRequest { Key = Bytes($"key-{i:D9}"), Value = value } }));
                 await server.Kv.TxnAsync(txn, cancellationToken: token);
             });
     }
-
-    private static ByteString Key(string text) => ByteString.CopyFromUtf8(text);
 }

@@ -20,7 +20,6 @@ namespace Granary.Server.Tests.Pipeline;
 [Collection(AloneInProcess.Name)]
 public sealed class LeanPathTests
 {
-    private static readonly TimeSpan Generous = TimeSpan.FromSeconds(60);
     private static readonly ByteString Key = ByteString.CopyFromUtf8("k");
     private static readonly byte[] Put = Frame(new PutRequest { Key = Key, Value = Key, PrevKv = true });
     private static readonly RangeRequest Everything = new() { Key = ByteString.CopyFrom(0), RangeEnd = ByteString.CopyFrom(0) };

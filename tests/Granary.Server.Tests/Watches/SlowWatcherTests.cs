@@ -60,6 +60,4 @@ public sealed class SlowWatcherTests
                 await kv.PutAsync(new PutRequest { Key = Bytes($"{prefix}/{number:D5}"), Value = ByteString.CopyFrom(value) }, cancellationToken: stop);
             });
     }
-
-    private static ByteString Bytes(string text) => ByteString.CopyFromUtf8(text);
 }

@@ -11,8 +11,6 @@ namespace Granary.Server.Tests.Watches;
 /// <summary>The cost of a watch stream whose client does not read, and cleanup after streams close.</summary>
 public sealed class WatchTests
 {
-    private static readonly TimeSpan Generous = TimeSpan.FromSeconds(60);
-
     private static CancellationToken Stop => TestContext.Current.CancellationToken;
 
     [Fact]
@@ -32,10 +30,10 @@ public sealed class WatchTests
 
             await Task.WhenAll(streams.Select(async (stream, i) =>
             {
-                await Create(stream, new WatchCreateRequest { Key = Key($"k{i % 10}") });
-                await Create(stream, new WatchCreateRequest { Key = Key("k"), RangeEnd = Key("l"), StartRevision = 1 });
+                await Create(stream, new WatchCreateRequest { Key = Bytes($"k{i % 10}") });
+                await Create(stream, new WatchCreateRequest { Key = Bytes("k"), RangeEnd = Bytes("l"), StartRevision = 1 });
             }));
-            await server.Kv.PutAsync(new PutRequest { Key = Key("k1") }, cancellationToken: Stop);
+            await server.Kv.PutAsync(new PutRequest { Key = Bytes("k1") }, cancellationToken: Stop);
             await Eventually.Holds(
                 "all watchers are counted, also those that move from one state to the next meanwhile",
                 () => Task.FromResult(counters["granary.watch.streams"] == 1000 && Watchers(counters) == 2000),
@@ -64,15 +62,15 @@ public sealed class WatchTests
         using var slowChannel = Channels.To("http://" + server.Channel.Target);
         using var slow = new Watch.WatchClient(slowChannel).Watch(cancellationToken: Stop);
         using var quick = new Watch.WatchClient(server.Channel).Watch(cancellationToken: Stop);
-        await Create(slow, new WatchCreateRequest { Key = Key("k"), PrevKv = true });
-        await Create(quick, new WatchCreateRequest { Key = Key("k") });
+        await Create(slow, new WatchCreateRequest { Key = Bytes("k"), PrevKv = true });
+        await Create(quick, new WatchCreateRequest { Key = Bytes("k") });
 
         const int Puts = 400;
         var value = ByteString.CopyFrom(new byte[100_000]);
         var reading = Revisions(quick, Puts);
         for (var i = 0; i < Puts; i++)
         {
-            await server.Kv.PutAsync(new PutRequest { Key = Key("k"), Value = value }, cancellationToken: Stop);
+            await server.Kv.PutAsync(new PutRequest { Key = Bytes("k"), Value = value }, cancellationToken: Stop);
         }
 
         var expected = Enumerable.Range(2, Puts).Select(revision => (long)revision).ToList();
@@ -82,7 +80,7 @@ public sealed class WatchTests
 
         Assert.Equal(expected, await Revisions(slow, Puts).WaitAsync(Generous, Stop));
         await Eventually.Holds("it is live again", () => Task.FromResult(counters["granary.watch.watchers.synced"] == 2), Generous, Stop);
-        await server.Kv.PutAsync(new PutRequest { Key = Key("k") }, cancellationToken: Stop);
+        await server.Kv.PutAsync(new PutRequest { Key = Bytes("k") }, cancellationToken: Stop);
         Assert.Equal([Puts + 2L], await Revisions(slow, 1).WaitAsync(Generous, Stop));
     }
 
@@ -92,11 +90,11 @@ public sealed class WatchTests
         await using var server = await InProcessServer.Start(Stop, options => options with { WatchStreamBufferBytes = 64 << 10 });
         using var counters = new Counters(server);
         using var slow = new Watch.WatchClient(server.Channel).Watch(cancellationToken: Stop);
-        await Create(slow, new WatchCreateRequest { Key = Key("k") });
+        await Create(slow, new WatchCreateRequest { Key = Bytes("k") });
         var value = ByteString.CopyFrom(new byte[100_000]);
         for (var i = 0; i < 400; i++)
         {
-            await server.Kv.PutAsync(new PutRequest { Key = Key("k"), Value = value }, cancellationToken: Stop);
+            await server.Kv.PutAsync(new PutRequest { Key = Bytes("k"), Value = value }, cancellationToken: Stop);
         }
 
         await Eventually.Holds("it has fallen behind", () => Task.FromResult(counters["granary.watch.watchers.stalled"] == 1), Generous, Stop);
@@ -113,7 +111,7 @@ public sealed class WatchTests
         Assert.InRange(last, 2, 400);
 
         // The stream itself stays open.
-        await Create(slow, new WatchCreateRequest { Key = Key("k"), StartRevision = 401 });
+        await Create(slow, new WatchCreateRequest { Key = Bytes("k"), StartRevision = 401 });
         Assert.Equal([401L], await Revisions(slow, 1).WaitAsync(Generous, Stop));
     }
 
@@ -126,7 +124,7 @@ public sealed class WatchTests
             var server = await InProcessServer.Start(Stop);
             using var channel = Channels.To("http://" + server.Channel.Target);
             using var watch = new Watch.WatchClient(channel).Watch(cancellationToken: Stop);
-            await Create(watch, new WatchCreateRequest { Key = Key("k") });
+            await Create(watch, new WatchCreateRequest { Key = Bytes("k") });
             var ending = Assert.ThrowsAsync<RpcException>(() => watch.ResponseStream.MoveNext(Stop));
             var start = Stopwatch.GetTimestamp();
             await server.DisposeAsync();
@@ -143,12 +141,12 @@ public sealed class WatchTests
         const int Writers = 8;
         const int Puts = 500;
         using var live = new Watch.WatchClient(server.Channel).Watch(cancellationToken: Stop);
-        await Create(live, new WatchCreateRequest { Key = Key("k"), RangeEnd = Key("l") });
+        await Create(live, new WatchCreateRequest { Key = Bytes("k"), RangeEnd = Bytes("l") });
         var writing = Task.WhenAll(Enumerable.Range(0, Writers).Select(async writer =>
         {
             for (var i = 0; i < Puts; i++)
             {
-                await server.Kv.PutAsync(new PutRequest { Key = Key($"k{writer}") }, cancellationToken: Stop);
+                await server.Kv.PutAsync(new PutRequest { Key = Bytes($"k{writer}") }, cancellationToken: Stop);
             }
         }));
 
@@ -168,7 +166,7 @@ public sealed class WatchTests
     private static async Task WatchFromNow(InProcessServer server)
     {
         using var watch = new Watch.WatchClient(server.Channel).Watch(cancellationToken: Stop);
-        var created = await Create(watch, new WatchCreateRequest { Key = Key("k"), RangeEnd = Key("l") });
+        var created = await Create(watch, new WatchCreateRequest { Key = Bytes("k"), RangeEnd = Bytes("l") });
         if (created < 3000)
         {
             Assert.Equal(Enumerable.Range(1, 100).Select(i => created + i), await Revisions(watch, 100));
@@ -204,6 +202,4 @@ public sealed class WatchTests
 
         return revisions;
     }
-
-    private static ByteString Key(string key) => ByteString.CopyFromUtf8(key);
 }

@@ -123,6 +123,4 @@ public sealed class WatchedDeletionTests
     }
 
     private static ByteString Key(int number) => Bytes($"key/{number:D9}");
-
-    private static ByteString Bytes(string text) => ByteString.CopyFromUtf8(text);
 }
