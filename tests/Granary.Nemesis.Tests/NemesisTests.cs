@@ -29,6 +29,7 @@ public sealed class NemesisTests
         int.TryParse(Environment.GetEnvironmentVariable("GRANARY_NEMESIS_SEED"), CultureInfo.InvariantCulture, out var seed) ? seed : Random.Shared.Next();
 
     [Fact]
+    [Trait(Tier.Name, Tier.Native)]
     public async Task No_promise_is_broken_by_faults_of_processes_wires_disks_and_the_database()
     {
         await using var group = await PostgresGroup.Start(Processes, hasWires: true, DiskMebibytes, Stop, SnapshotBytes, "--bcrypt-cost=4");

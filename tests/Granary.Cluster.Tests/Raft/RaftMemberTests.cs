@@ -7,6 +7,7 @@ namespace Granary.Cluster.Tests.Raft;
 public sealed class RaftMemberTests : RaftTest
 {
     [Fact]
+    [Trait(Tier.Name, Tier.Native)]
     public async Task A_single_server_grows_into_a_cluster_as_kubeadm_does_it()
     {
         var group = await Found(1);
