@@ -11,7 +11,7 @@ public sealed class ClientGuideTests
         var (python, modules) = (await Repository.Tool("get-etcd3gw", stop), await Repository.Tool("get-npm-etcd3", stop));
         await using var server = await Server.Start(Product.Granary, stop, "--engine=memory");
         using var deadline = CancellationTokenSource.CreateLinkedTokenSource(stop);
-        deadline.CancelAfter(TimeSpan.FromSeconds(60));
+        deadline.CancelAfter(Generous);
         foreach (var (heading, program) in new[] { ("Python", python), ("Node.js", "node") })
         {
             var example = page.CodeUnder(heading).Replace("2379", $"{new Uri(server.Address).Port}", StringComparison.Ordinal);

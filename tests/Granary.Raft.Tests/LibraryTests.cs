@@ -22,7 +22,7 @@ public sealed class LibraryTests : IAsyncLifetime, IRaftTransport
         new() { ElectionTimeout = TimeSpan.FromHours(1), HeartbeatInterval = TimeSpan.FromMinutes(10) };
     private static readonly RaftRequest.Append Heartbeat = new(From: 2, Term: 2, PreviousIndex: 1, PreviousTerm: 1, [], CommitIndex: 1);
 
-    private readonly CancellationTokenSource _deadline = new(TimeSpan.FromSeconds(60));
+    private readonly CancellationTokenSource _deadline = new(Generous);
     private readonly Channel<HeldAppend> _appends = Channel.CreateUnbounded<HeldAppend>();
     private readonly SimulatedCluster _disks = new(2);
     private readonly RaftLog _log;

@@ -43,7 +43,7 @@ public sealed class TimeoutTests : IDisposable
         Assert.False(listing.IsCompleted);
 
         _clock.Advance(TimeSpan.FromTicks(1));
-        await Assert.ThrowsAsync<EngineUnavailableException>(() => listing.WaitAsync(TimeSpan.FromSeconds(60), Stop));
+        await Assert.ThrowsAsync<EngineUnavailableException>(() => listing.WaitAsync(Generous, Stop));
     }
 
     [Fact]

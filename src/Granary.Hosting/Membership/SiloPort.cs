@@ -1,3 +1,4 @@
+using System.Diagnostics.CodeAnalysis;
 using System.Net;
 using System.Net.Sockets;
 using System.Threading.Channels;
@@ -9,6 +10,7 @@ namespace Granary.Hosting.Membership;
 
 /// <summary>A silo listener that opens no port. It has only the connections that Raft's peer port passes to it.</summary>
 /// <remarks>A single server has none: a process that could connect to its silo could call grains without authentication.</remarks>
+[SuppressMessage("Design", "CA1001", Justification = "Orleans disposes of the listener.")]
 internal sealed class SiloPort : IConnectionListenerFactory
 {
     private volatile Listener? _listener;

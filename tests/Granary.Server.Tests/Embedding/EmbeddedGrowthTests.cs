@@ -23,7 +23,7 @@ public sealed class EmbeddedGrowthTests : IDisposable
         await using var second = await Start(
             "b", b, new() { ["initial-cluster"] = $"a={a},b={b}", ["initial-cluster-state"] = "existing" });
         Assert.Equal((2, 3), (await CounterAt(second).Next(), await CounterAt(first).Next()));
-        var silos = await second.Services.GetRequiredService<IGrainFactory>().GetGrain<IManagementGrain>(0).GetHosts(onlyActive: true);
+        var silos = await second.Services.GetRequiredService<IGrainFactory>().GetGrain<IManagementGrain>(0).GetHosts(true, Stop);
         Assert.Equal(2, silos.Count);
         Assert.Equal(("granary", "granary"), (first.OrleansClusterId, second.OrleansClusterId));
         Assert.False(first.Failed.IsCompleted);

@@ -5,6 +5,7 @@ using Google.Protobuf;
 using Granary.Client;
 using Granary.Orleans.Client;
 using Granary.Protos;
+using Granary.Server.Tests.Observability;
 using Granary.Testing;
 using Granary.TestSupport;
 using Grpc.Core;

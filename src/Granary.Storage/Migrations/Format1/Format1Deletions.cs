@@ -32,8 +32,8 @@ internal sealed class Format1Deletions
             var value = new ByteReader(cursor.Value);
             var nextSub = (int)value.Varint();
             var position = ByteString.CopyFrom(value.LengthAndBytes());
-            _all.Add(new DeferredBulkDeletion(
-                revision, firstSub, Format1Records.ReadBulkDeletion(ref value)) { NextSub = nextSub, Position = position });
+            var deletion = new DeferredBulkDeletion(revision, firstSub, Format1Records.ReadBulkDeletion(ref value));
+            _all.Add(deletion with { NextSub = nextSub, Position = position });
         }
     }
 

@@ -107,7 +107,8 @@ public sealed record ReplicaState(
         }) is { } state
             ? state with
             {
-                Deferred = DeferredBulkDeletion.Load(snapshot), PeerUrls = peerUrls?.PeerURLs,
+                Deferred = DeferredBulkDeletion.Load(snapshot),
+                PeerUrls = peerUrls?.PeerURLs,
                 Auth = AuthRecords.Load(snapshot),
                 Limits = StoredLimits.Load(snapshot),
             }
