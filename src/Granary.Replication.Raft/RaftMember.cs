@@ -114,13 +114,15 @@ internal sealed class RaftMember : IAsyncDisposable
         var node = _node = await RaftNode.Start(Log, _raft, _transport, Fetcher, NullLogger.Instance, cancellationToken);
         var requests = new PeerRequests(
             Identity.Cluster.ClusterId, Options.Times, Log, node, News, Leadership, State, _sender, _admission, Status);
-        Port.Start(new PeerServer(_gate, Options, requests.Handle, _logger).Serve);
+        var exits = new LeaderExitWatch(node, News, Client, _gate);
+        Port.Start(new PeerServer(_gate, Options, requests.Handle, exits.OnClosed, _logger).Serve);
         _background.AddRange(
         [
             Registered = Outcome.Run(Register),
             Outcome.Run(stopping => Leadership.Run(node, stopping)),
             Outcome.Run(_trimmer.Run),
             Outcome.Run(Probe),
+            Outcome.Run(exits.Run),
             Outcome.Run(async stopping => Outcome.Fail((await Log.Failed.WaitAsync(stopping)).Message)),
         ]);
     }

@@ -27,6 +27,7 @@ internal static class BenchCommand
         CompareCommand.CreateDeletion(),
         CompareCommand.CreateSecurity(),
         CompareCommand.CreateFailover(),
+        CompareCommand.CreateAdversity(),
         CompareCommand.CreateCluster(),
         CompareCommand.CreateTenants(),
         CompareCommand.CreateBackup(),

@@ -1,4 +1,5 @@
 using System.CommandLine;
+using Granary.Benchmarks.Adversity;
 using Granary.Benchmarks.Comparisons;
 using Granary.Benchmarks.Profiles;
 using Granary.TestSupport;
@@ -119,6 +120,19 @@ internal static class CompareCommand
         var orderly = new Option<bool>("--orderly") { Description = "Stop the leader with SIGTERM instead of SIGKILL." };
         return MeasuringCommand.Create("failover", "Compare the pause after the leader of three members is killed, with etcd's.", [kills, engine, orderly], (parsed, quick, report, cancellationToken) =>
             new FailoverComparison(quick ? Math.Min(4, parsed.GetValue(kills)) : parsed.GetValue(kills), parsed.GetValue(engine), parsed.GetValue(orderly), report).Run(cancellationToken));
+    }
+
+    public static Command CreateAdversity()
+    {
+        var rounds = new Option<int?>("--rounds") { Description = "How often to run each scenario. [default: 3, or 1 with --quick]" };
+        var only = new Option<string>("--only") { Description = "Run only the scenarios whose name contains this text." };
+        return MeasuringCommand.Create(
+            "adversity",
+            "Compare pauses, failed calls and closed watches with etcd's, while one of three members fails.",
+            [rounds, only],
+            (parsed, quick, report, cancellationToken) =>
+                new AdversityComparison(Math.Max(1, parsed.GetValue(rounds) ?? (quick ? 1 : 3)), parsed.GetValue(only) ?? "", report)
+                    .Run(cancellationToken));
     }
 
     public static Command CreateCluster()

@@ -30,17 +30,17 @@ public sealed class ConnectionStringTests
             var password = Secret + string.Concat(Enumerable.Range(0, mutator.Below(4)).Select(_ => mutator.Of([.. "@:/?#&=;,'\"\\ %[]\n"]) + (mutator.OneIn(4) ? "" : Secret)));
             return new FuzzInput("Normalize", Encoding.UTF8.GetBytes(mutator.Of(Forms).Replace("{0}", password, StringComparison.Ordinal)));
         },
-        static input => Assert.DoesNotContain(Secret, MarkPublished(input), StringComparison.OrdinalIgnoreCase));
+        static input => Assert.DoesNotContain(Secret, Described(input), StringComparison.OrdinalIgnoreCase));
 
     [Fact]
     public Task Mutated_strings() => FuzzRun.Try(
         "connection strings",
         inputs: 500,
         static mutator => new FuzzInput("Normalize", mutator.Mutate(Encoding.UTF8.GetBytes(mutator.Of(Forms)))),
-        static input => Assert.NotEmpty(MarkPublished(input)));
+        static input => Assert.NotEmpty(Described(input)));
 
     /// <summary>Returns the error, or all that later messages of Granary and of PostgreSQL can quote.</summary>
-    private static string MarkPublished(FuzzInput input)
+    private static string Described(FuzzInput input)
     {
         try
         {

@@ -39,6 +39,10 @@ internal sealed class Requests(Logins logins)
                 ? throw new InvalidOperationException($"Who may do everything was refused {operation}: {exception.Status}", exception)
                 : new Answer(0, HasSucceeded: false, []);
         }
+        catch (RpcException exception) when (exception.Status.Detail == "etcdserver: leader changed")
+        {
+            throw new InvalidOperationException($"A leader change was not hidden from {operation}.", exception);
+        }
         catch (RpcException exception) when (exception.StatusCode == StatusCode.Unauthenticated)
         {
             await logins.Renew(channel, user, headers);

@@ -121,6 +121,9 @@ public sealed class TcpProxy : IAsyncDisposable
     /// <summary>Drops all data on the connections that are open now, as a firewall does that has lost their state.</summary>
     public void SilenceOpenConnections() => _links.Keys.ToList().ForEach(static link => link.IsSilent = true);
 
+    /// <summary>Closes the connections that are open now, and refuses no new one.</summary>
+    public void CloseOpenConnections() => _links.Keys.ToList().ForEach(static link => link.Close());
+
     /// <summary>Ends any silence, and closes the connections that it affected, because the dropped data is not retransmitted.</summary>
     public void EndSilence()
     {

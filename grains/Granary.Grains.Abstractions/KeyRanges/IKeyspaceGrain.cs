@@ -58,4 +58,9 @@ public interface IKeyspaceGrain : IGrainWithStringKey
     /// <returns>As <see cref="SetAlarm"/>.</returns>
     [Alias("ChangeAuth")]
     ValueTask<long> ChangeAuth([Immutable] AuthRequest request, ByteString hash, [Immutable] Caller caller, CancellationToken cancellationToken);
+
+    /// <summary>Ensures that the write with the caller's origin is not appended from now on. It requires cluster version 3.</summary>
+    /// <returns>A log index. The write is at or before it, or never takes effect.</returns>
+    [Alias("Fence")]
+    ValueTask<long> Fence([Immutable] Caller caller);
 }

@@ -10,6 +10,9 @@ namespace Granary.Grains.Leases;
 [Alias("Granary.ILeaseGrain")]
 public interface ILeaseGrain : IGrainWithStringKey
 {
+    /// <summary>A client could hardly renew a shorter lease in time. This is etcd's minimum at its default election timeout.</summary>
+    const long MinTtlSeconds = 2;
+
     /// <summary>Activates the grain, so that leases expire even if no client ever calls it.</summary>
     [Alias("Start")]
     ValueTask Start();

@@ -6,9 +6,19 @@ namespace Granary.Grains.Serialization;
 [RegisterConverter]
 public sealed class CallerConverter : IConverter<Caller, CallerSurrogate>
 {
-    public Caller ConvertFromSurrogate(in CallerSurrogate surrogate) =>
-        Caller.Restore(surrogate.User, surrogate.TokenRevision, surrogate.IsServer);
+    public Caller ConvertFromSurrogate(in CallerSurrogate surrogate)
+    {
+        var caller = Caller.Restore(surrogate.User, surrogate.TokenRevision, surrogate.IsServer);
+        return surrogate.Process == 0 ? caller : caller with { Origin = new(surrogate.Process, surrogate.Sequence, surrogate.Term) };
+    }
 
-    public CallerSurrogate ConvertToSurrogate(in Caller value) =>
-        new() { User = value.User, TokenRevision = value.TokenRevision, IsServer = value.IsServer };
+    public CallerSurrogate ConvertToSurrogate(in Caller value) => new()
+    {
+        User = value.User,
+        TokenRevision = value.TokenRevision,
+        IsServer = value.IsServer,
+        Process = value.Origin?.Process ?? 0,
+        Sequence = value.Origin?.Sequence ?? 0,
+        Term = value.Origin?.Term ?? 0,
+    };
 }

@@ -12,4 +12,14 @@ public struct CallerSurrogate
 
     [Id(2)]
     public bool IsServer { get; set; }
+
+    /// <summary>0 if the caller has no origin.</summary>
+    [Id(3)]
+    public ulong Process { get; set; }
+
+    [Id(4)]
+    public long Sequence { get; set; }
+
+    [Id(5)]
+    public long Term { get; set; }
 }

@@ -86,7 +86,7 @@ internal sealed class BatchCommitter(long term, IReadOnlyList<RangeId> ranges, R
 
             if (large.Evaluation.IsIdle || (!large.IsOutdated && await Append(large.Evaluation, large.View, write.Trace == default ? [] : [write.Trace])))
             {
-                write.Respond();
+                _ = Respond(write, Confirm(large.Evaluation));
                 return true;
             }
 
@@ -132,6 +132,10 @@ internal sealed class BatchCommitter(long term, IReadOnlyList<RangeId> ranges, R
                 {
                     write.Skip(new RangeMovedException());
                 }
+                else if (conflicts > 0 && write.Origin is { } origin && log.IsFenced(origin))
+                {
+                    write.Skip(new EtcdException(EtcdError.LeaderChanged));
+                }
                 else if (!write.TryEvaluate(evaluation))
                 {
                     (large ??= []).Add(write);
@@ -158,11 +162,12 @@ internal sealed class BatchCommitter(long term, IReadOnlyList<RangeId> ranges, R
             if (evaluation.IsIdle || await Append(evaluation, view, sampled ?? []))
             {
                 metrics.Commit.Record(Stopwatch.GetElapsedTime(evaluated).TotalSeconds);
+                var confirmed = Confirm(evaluation);
                 for (var i = 0; i < count; i++)
                 {
                     if (large?.Contains(batch[i]) != true)
                     {
-                        batch[i].Respond();
+                        _ = Respond(batch[i], confirmed);
                     }
                 }
 
@@ -174,6 +179,30 @@ internal sealed class BatchCommitter(long term, IReadOnlyList<RangeId> ranges, R
         }
 
         throw new EtcdException(EtcdError.Timeout);
+    }
+
+    // A commit proves leadership. A batch without one is a read, which is current if its term is confirmed afterwards.
+    private async Task Confirm(BatchEvaluation evaluation)
+    {
+        if (evaluation.IsIdle)
+        {
+            await log.ConfirmLeadership(CancellationToken.None).ConfigureAwait(false);
+            EtcdException.ThrowIf(log.Term == term ? null : EtcdError.LeaderChanged);
+        }
+    }
+
+    // The write's caller waits for this, and the next batch does not.
+    private static async Task Respond(PendingWrite write, Task confirmed)
+    {
+        try
+        {
+            await confirmed.ConfigureAwait(false);
+            write.Respond();
+        }
+        catch (Exception exception)
+        {
+            write.Fail(exception);
+        }
     }
 
     // Other requests name their keys, and were routed by them. A lease may have gained keys in other ranges since its revocation was routed.

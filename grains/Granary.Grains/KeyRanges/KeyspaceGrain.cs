@@ -76,7 +76,7 @@ internal sealed class KeyspaceGrain(
         await log.ConfirmLeadership(cancellationToken);
         forwarded.RejectDuplicate();
         var message = request.Message;
-        await log.ChangeAuth(auth => AuthRules.Evaluate(auth, caller, message, hash));
+        await log.ChangeAuth(auth => AuthRules.Evaluate(auth, caller, message, hash), caller.Origin);
         return replica.State.AppliedIndex;
     }
 
@@ -108,6 +108,12 @@ internal sealed class KeyspaceGrain(
         var state = replica.State;
         (isSplit ? metrics.Splits : metrics.Merges).Add(state.Ranges!.Contains(latch.Ranges) ? 0 : 1);
         return state.AppliedIndex;
+    }
+
+    public async ValueTask<long> Fence(Caller caller)
+    {
+        await log.Fence(caller.Origin!);
+        return replica.State.AppliedIndex;
     }
 
     private async Task<IMessage?> Write(IMessage request, Caller caller, ResponseReservation? reservation, CancellationToken cancellationToken)

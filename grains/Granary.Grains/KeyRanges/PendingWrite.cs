@@ -51,6 +51,8 @@ internal sealed class PendingWrite : IDisposable
 
     public IMessage Request => _request;
 
+    public WriteOrigin? Origin => _caller.Origin;
+
     public int SizeBytes { get; }
 
     /// <summary>The number of optimistic attempts to evaluate it concurrently with the batches.</summary>

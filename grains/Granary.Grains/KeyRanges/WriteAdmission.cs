@@ -11,8 +11,11 @@ internal static class WriteAdmission
     /// <exception cref="EtcdException">Leadership cannot be confirmed, or the disk is full and the write needs space.</exception>
     public static async ValueTask Admit(this ICommitLog log, IMessage request, CancellationToken cancellationToken)
     {
-        // Even a write that changes nothing reports on the current state.
-        await log.ConfirmLeadership(cancellationToken);
+        // A leader that may be cut off queues no writes, whose outcome would be unknown. Safety does not depend on this check.
+        if (!log.IsLeading)
+        {
+            await log.ConfirmLeadership(cancellationToken);
+        }
 
         // The disk may fill up before the quota is reached, also with other programs' files. Deletions and compactions are still admitted.
         EtcdException.ThrowIf(log.Shortage is not null && AlarmRules.TakesSpace(request) ? EtcdError.NoSpace : null);

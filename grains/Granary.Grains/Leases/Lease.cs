@@ -3,9 +3,6 @@ namespace Granary.Grains.Leases;
 /// <summary>The timer of one lease.</summary>
 internal sealed class Lease(long id, long ttlSeconds)
 {
-    /// <summary>A client could hardly renew a shorter lease in time. This is etcd's minimum at its default election timeout.</summary>
-    public const long MinTtlSeconds = 2;
-
     public long Id => id;
 
     public long TtlSeconds => ttlSeconds;

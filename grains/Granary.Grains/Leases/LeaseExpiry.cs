@@ -22,7 +22,7 @@ internal sealed partial class LeaseExpiry(
     private static readonly TimeSpan CheckInterval = LeaseTimers.PauseThreshold / 2;
 
     // After this long without confirmed leadership, all leases restart with their full TTL.
-    private static readonly TimeSpan MaxUnconfirmed = TimeSpan.FromSeconds(Lease.MinTtlSeconds);
+    private static readonly TimeSpan MaxUnconfirmed = TimeSpan.FromSeconds(ILeaseGrain.MinTtlSeconds);
 
     // The total length of the pauses that have been logged.
     private TimeSpan _reportedPauses;

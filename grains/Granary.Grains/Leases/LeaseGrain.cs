@@ -52,7 +52,9 @@ internal sealed class LeaseGrain(
 
     public async ValueTask<LeaseGrantResponse> Grant(LeaseGrantRequest request, Caller caller, CancellationToken cancellationToken)
     {
-        var effective = request.TTL >= Lease.MinTtlSeconds ? request : new LeaseGrantRequest { ID = request.ID, TTL = Lease.MinTtlSeconds };
+        var effective = request.TTL >= ILeaseGrain.MinTtlSeconds
+            ? request
+            : new LeaseGrantRequest { ID = request.ID, TTL = ILeaseGrain.MinTtlSeconds };
         cancellationToken.ThrowIfCancellationRequested();
 
         // This continues even if the caller cancels, because a granted lease must expire eventually.

@@ -42,6 +42,7 @@ internal static class ApiRegistration
 
         services.AddSingleton<LocalMember>();
         services.AddSingleton<GrainRouter>();
+        services.AddSingleton<LeaderConnection>();
         services.AddSingleton<ReadBarrier>();
         services.AddSingleton<LeaderCalls>();
         services.AddSingleton<Keyspace>();

@@ -40,5 +40,8 @@ internal sealed class Alarms(Replica replica, ICommitLog log, LeaderCalls leader
     }
 
     private Task Set(AlarmMember alarm, bool isUp, Caller caller) =>
-        leaders.WriteRecord(leader => router.Keyspace(leader).SetAlarm(alarm, isUp, caller), CancellationToken.None);
+        leaders.WriteRecord(
+            caller,
+            (leader, caller) => router.Keyspace(leader).SetAlarm(alarm, isUp, caller),
+            CancellationToken.None);
 }

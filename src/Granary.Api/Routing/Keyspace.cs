@@ -4,6 +4,7 @@ using Granary.Mvcc.Auth;
 using Granary.Mvcc.Keys;
 using Granary.Protos;
 using Granary.Replication.Roles;
+using Granary.Storage.Replicas;
 
 namespace Granary.Api.Routing;
 
@@ -39,8 +40,12 @@ internal sealed class Keyspace(GrainRouter router, LeaderCalls leaders, LocalMem
         return await router.Read(KeyRange.All.Start, reservation, reader => reader.AttachedKeys(lease, caller, reservation, cancellationToken), cancellationToken);
     }
 
-    public Task<PutResponse> Put(PutRequest request, Caller caller, CancellationToken cancellationToken) =>
-        leaders.Write(leader => router.Writer(leader, request.Key).Put(request, caller, cancellationToken), static response => response.Header, cancellationToken);
+    public Task<PutResponse> Put(PutRequest request, Caller caller, CancellationToken cancellationToken) => leaders.Write(
+        caller,
+        (leader, caller) => router.Writer(leader, request.Key).Put(request, caller, cancellationToken),
+        applied => applied.Replay().Put(request),
+        static response => response.Header,
+        cancellationToken);
 
     /// <summary>A deletion whose response is known to be small.</summary>
     public Task<DeleteRangeResponse> DeleteRange(DeleteRangeRequest request, Caller caller, CancellationToken cancellationToken) =>
@@ -49,9 +54,11 @@ internal sealed class Keyspace(GrainRouter router, LeaderCalls leaders, LocalMem
     /// <inheritdoc cref="Range(RangeRequest, Caller, ResponseReservation?, CancellationToken)"/>
     public Task<DeleteRangeResponse> DeleteRange(DeleteRangeRequest request, Caller caller, ResponseReservation? reservation, CancellationToken cancellationToken) =>
         Write(
-            (leader, reservation) => router.SoleWriter(leader, request) is { } range
+            caller,
+            (leader, caller, reservation) => router.SoleWriter(leader, request) is { } range
                 ? range.DeleteRange(request, caller, reservation, cancellationToken)
                 : router.Keyspace(leader).DeleteRange(request, caller, reservation, cancellationToken),
+            applied => applied.Replay().DeleteRange(request, cancellationToken),
             static response => response.Header,
             reservation,
             cancellationToken);
@@ -80,7 +87,11 @@ internal sealed class Keyspace(GrainRouter router, LeaderCalls leaders, LocalMem
 
     public async Task<CompactionResponse> Compact(CompactionRequest request, Caller caller, CancellationToken cancellationToken)
     {
-        var (response, leader) = await leaders.Once(leader => router.Keyspace(leader).Compact(request, caller, cancellationToken), cancellationToken);
+        var (response, leader) = await leaders.Once(
+            caller,
+            (leader, caller) => router.Keyspace(leader).Compact(request, caller, cancellationToken),
+            static applied => new CompactionResponse { Header = applied.NewHeader() },
+            cancellationToken);
         if (!leader.IsOwn)
         {
             // A compaction has no revision of its own to wait for, so use the read barrier.
@@ -145,22 +156,27 @@ internal sealed class Keyspace(GrainRouter router, LeaderCalls leaders, LocalMem
 
     private Task<TxnResponse> Write(TxnRequest request, Caller caller, ResponseReservation? reservation, CancellationToken cancellationToken) =>
         Write(
-            (leader, reservation) => router.SoleWriter(leader, request) is { } range
+            caller,
+            (leader, caller, reservation) => router.SoleWriter(leader, request) is { } range
                 ? range.Txn(request, caller, reservation, cancellationToken)
                 : router.Keyspace(leader).Txn(request, caller, reservation, cancellationToken),
+            applied => applied.Replay().Txn(request, cancellationToken),
             static response => response.Header,
             reservation,
             cancellationToken);
 
     /// <summary>Performs a write whose response may be large. Nothing is written until memory for the response is available.</summary>
     private async Task<T> Write<T>(
-        Func<Leader, ResponseReservation?, ValueTask<T?>> write, Func<T, ResponseHeader> header, ResponseReservation? reservation, CancellationToken cancellationToken)
+        Caller caller, Func<Leader, Caller, ResponseReservation?, ValueTask<T?>> write, Func<AppliedWrite, T> rebuild,
+        Func<T, ResponseHeader> header, ResponseReservation? reservation, CancellationToken cancellationToken)
         where T : class
     {
         while (true)
         {
             // A reservation covers this member's memory, so it is not passed to a remote leader.
-            if (await leaders.Write<T?>(leader => write(leader, leader.IsOwn ? reservation : null), header!, cancellationToken) is { } response)
+            var response = await leaders.Write<T?>(
+                caller, (leader, caller) => write(leader, caller, leader.IsOwn ? reservation : null), rebuild, header!, cancellationToken);
+            if (response is not null)
             {
                 return response;
             }

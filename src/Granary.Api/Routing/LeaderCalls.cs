@@ -1,9 +1,10 @@
 using Granary.Grains.KeyRanges;
 using Granary.Grains.Tracing;
+using Granary.Mvcc.Auth;
 using Granary.Mvcc.Errors;
 using Granary.Protos;
-using Granary.Replication.Commits;
 using Granary.Replication.Roles;
+using Granary.Storage.Replicas;
 using Orleans.Runtime;
 
 namespace Granary.Api.Routing;
@@ -12,7 +13,9 @@ namespace Granary.Api.Routing;
 /// Makes the calls that need the leader: it finds the leader, confirms leadership for linearizable reads, and times out if the leader does not respond.
 /// A server with its own log is always the leader, so nothing here waits.
 /// </summary>
-internal sealed class LeaderCalls(ILeadership leadership, ICommitLog log, ReadBarrier barrier, LocalMember member, ApiOptions options)
+internal sealed class LeaderCalls(
+    ILeadership leadership, LeaderConnection connection, Replica replica, GrainRouter router, ReadBarrier barrier, LocalMember member,
+    ApiOptions options)
 {
     private static readonly TimeSpan RetryInterval = TimeSpan.FromMilliseconds(20);
 
@@ -21,19 +24,17 @@ internal sealed class LeaderCalls(ILeadership leadership, ICommitLog log, ReadBa
     /// <summary>Returns once local reads are linearizable: they reflect every response that was sent before this call.</summary>
     /// <exception cref="EtcdException">Leadership could not be confirmed in time.</exception>
     public ValueTask ConfirmLeadership(CancellationToken cancellationToken) =>
-        leadership.Leader.IsOwn ? log.ConfirmLeadership(cancellationToken) : new(barrier.Pass(cancellationToken));
+        leadership.IsCluster ? barrier.Pass(cancellationToken) : default;
 
     /// <summary>
-    /// Makes a write on the leader, at most once. It then waits until this member has the write's revision, so that the next local read sees it, and
-    /// completes the response header.
+    /// Makes a write with <see cref="Once"/>. It then waits until this member has the write's revision, so that the next local read sees
+    /// it, and completes the response header. If the grain returns null, nothing was written, and this method returns null too.
     /// </summary>
-    /// <param name="write">Calls the leader's grain. If it returns null, nothing was written, and this method returns null too.</param>
-    /// <param name="header">Selects the response's header.</param>
-    /// <param name="cancellationToken">The call's cancellation token.</param>
-    /// <exception cref="EtcdException">The write was rejected, or its outcome is unknown.</exception>
-    public async Task<T> Write<T>(Func<Leader, ValueTask<T>> write, Func<T, ResponseHeader> header, CancellationToken cancellationToken)
+    public async Task<T> Write<T>(
+        Caller caller, Func<Leader, Caller, ValueTask<T>> write, Func<AppliedWrite, T> rebuild, Func<T, ResponseHeader> header,
+        CancellationToken cancellationToken)
     {
-        var (response, leader) = await Once(write, cancellationToken);
+        var (response, leader) = await Once(caller, write, rebuild, cancellationToken);
         if (response is not null)
         {
             if (!leader.IsOwn)
@@ -48,56 +49,138 @@ internal sealed class LeaderCalls(ILeadership leadership, ICommitLog log, ReadBa
         return response;
     }
 
-    /// <summary>Makes a write that has no revision, at most once, and waits until this member has applied the log index that it returns.</summary>
-    /// <exception cref="EtcdException">The write was rejected, or its outcome is unknown.</exception>
-    public async Task WriteRecord(Func<Leader, ValueTask<long>> write, CancellationToken cancellationToken)
+    /// <summary>Makes a write that has no revision, and waits until this member has applied the log index that it returns.</summary>
+    public async Task WriteRecord(Caller caller, Func<Leader, Caller, ValueTask<long>> write, CancellationToken cancellationToken)
     {
-        var (index, leader) = await Once(write, cancellationToken);
+        var (index, leader) = await Once(caller, write, static applied => applied.Index, cancellationToken);
         if (!leader.IsOwn)
         {
             await WaitLocally(token => leadership.WaitForApplied(index, token), cancellationToken);
         }
     }
 
-    /// <summary>Makes a call on the leader, at most once, without waiting for this member to apply its effects.</summary>
-    /// <exception cref="EtcdException">The call was rejected, or its outcome is unknown.</exception>
-    public ValueTask<(T Response, Leader Leader)> Once<T>(Func<Leader, ValueTask<T>> call, CancellationToken cancellationToken) =>
-        Retry(call, isIdempotent: false, cancellationToken);
-
-    /// <summary>Makes an idempotent call on the leader. If its term ends meanwhile, the call is retried on the next leader, within the write timeout.</summary>
-    /// <exception cref="EtcdException">The call was rejected, or no leader was available in time.</exception>
-    public async Task<T> WithRetries<T>(Func<Leader, ValueTask<T>> call, CancellationToken cancellationToken) =>
-        (await Retry(call, isIdempotent: true, cancellationToken)).Response;
-
-    private async ValueTask<(T Response, Leader Leader)> Retry<T>(
-        Func<Leader, ValueTask<T>> call, bool isIdempotent, CancellationToken cancellationToken)
+    /// <summary>Makes a write take effect once, also across leader changes. <see cref="WritesInFlight"/> explains how.</summary>
+    /// <param name="write">Calls the leader's grain with the given caller, which carries the write's origin.</param>
+    /// <param name="rebuild">Builds the response if the write is found in the log after its leader has failed.</param>
+    /// <exception cref="EtcdException">The write was rejected, or its outcome is unknown.</exception>
+    public async ValueTask<(T Response, Leader Leader)> Once<T>(
+        Caller caller, Func<Leader, Caller, ValueTask<T>> write, Func<AppliedWrite, T> rebuild, CancellationToken cancellationToken)
     {
+        for (long? failedAt = null; ;)
+        {
+            var leader = await leadership.WaitForLeader(cancellationToken);
+            var origin = leadership.LogsOrigins ? replica.InFlight.Begin(leader.Term) : null;
+            try
+            {
+                // A forwarded call gets an ID, by which the leader detects a duplicate. It ends with this method's request context.
+                ForwardedCalls.Mark(!leader.IsOwn);
+                var (sender, over) = origin is null ? (caller, leader.Over) : (caller with { Origin = origin }, connection.TokenOf(leader));
+                return (await WithTimeout(leader, write(leader, sender), over), leader);
+            }
+            catch (EtcdException exception) when (origin is not null && MayBeLeaderChange(exception, leader))
+            {
+                failedAt ??= options.Time.GetTimestamp();
+                if (await FindInLog(leader, origin, failedAt.Value, cancellationToken) is { } applied)
+                {
+                    return (Rebuild(rebuild, applied), leader);
+                }
+            }
+            catch (EtcdException exception) when (exception.Error == EtcdError.LeaderChanged && leader.IsOwn
+                && IsInTime(failedAt ??= options.Time.GetTimestamp()))
+            {
+                // Only a local rejection is certain. Another member's may be that of a copy which Orleans resent.
+                await Pause(leader, cancellationToken);
+            }
+            finally
+            {
+                if (origin is not null)
+                {
+                    replica.InFlight.End(origin);
+                }
+            }
+        }
+    }
+
+    /// <summary>Makes an idempotent call on the leader. If its term ends meanwhile, the call is retried on the next leader.</summary>
+    /// <exception cref="EtcdException">The call was rejected, or no leader was available in time.</exception>
+    public async Task<T> WithRetries<T>(Func<Leader, ValueTask<T>> call, CancellationToken cancellationToken)
+    {
+        ForwardedCalls.Mark(isForwarded: false);
         var start = options.Time.GetTimestamp();
         while (true)
         {
             var leader = await leadership.WaitForLeader(cancellationToken);
             try
             {
-                return (await Call(leader, call), leader);
+                var over = connection.TokenOf(leader);
+                return await WithTimeout(leader, call(leader), over);
             }
-            catch (EtcdException exception) when (CanRetry(exception, leader) && options.Time.GetElapsedTime(start) < _timeout)
+            catch (EtcdException exception) when (MayBeLeaderChange(exception, leader) && IsInTime(start))
             {
-                await Task.Delay(RetryInterval, options.Time, cancellationToken);
+                await Pause(leader, cancellationToken);
             }
         }
-
-        // Another member's rejection may be that of a copy which Orleans resent after the write had taken effect.
-        bool CanRetry(EtcdException exception, Leader leader) =>
-            exception.OutcomeUnknown ? isIdempotent : exception.Error == EtcdError.LeaderChanged && (isIdempotent || leader.IsOwn);
     }
 
-    // A call to another silo gets an ID, by which the leader detects a duplicate. The ID is in the request context of the calling async method, and ends with it.
-    private ValueTask<T> Call<T>(Leader leader, Func<Leader, ValueTask<T>> call)
+    private static bool MayBeLeaderChange(EtcdException exception, Leader leader) =>
+        exception.OutcomeUnknown || exception.Error == EtcdError.LeaderChanged || (exception.Error == EtcdError.Stopped && !leader.IsOwn);
+
+    private static T Rebuild<T>(Func<AppliedWrite, T> rebuild, AppliedWrite applied)
     {
-        ForwardedCalls.Mark(!leader.IsOwn);
-        var calling = call(leader);
-        return !leadership.IsCluster || calling.IsCompletedSuccessfully ? calling : Await(leader, calling);
+        try
+        {
+            return rebuild(applied);
+        }
+        catch (EtcdException)
+        {
+            // A txn has read an old revision that was compacted just before its commit. That error would claim that nothing was written.
+            throw new EtcdException(EtcdError.Timeout, outcomeUnknown: true);
+        }
     }
+
+    // Returns null if the write must be sent again: its term has ended without it, or its leader has fenced it before it was appended.
+    private async Task<AppliedWrite?> FindInLog(Leader sentTo, WriteOrigin origin, long failedAt, CancellationToken cancellationToken)
+    {
+        using var span = GrainTrace.StartWait("wait for outcome");
+        for (Task<long>? fence = null; ;)
+        {
+            var leader = leadership.Leader;
+            var isFenced = fence is { IsCompletedSuccessfully: true } && replica.State.AppliedIndex >= await fence;
+            switch (replica.InFlight.OutcomeOf(origin, out var applied))
+            {
+                case WriteOutcome.Applied:
+                    return applied;
+                case WriteOutcome.Dropped:
+                    return null;
+                case WriteOutcome.Pending when isFenced:
+                    return null;
+                case WriteOutcome.Pending when IsInTime(failedAt):
+                    break;
+                default:
+                    throw new EtcdException(EtcdError.Timeout, outcomeUnknown: true);
+            }
+
+            if (fence is null or { Exception: not null } && ReferenceEquals(leader, sentTo) && leadership.IsLeaderAlive)
+            {
+                var over = connection.TokenOf(leader);
+                fence = Await(leader, router.Keyspace(leader).Fence(Caller.Server with { Origin = origin }), over).AsTask();
+            }
+
+            await Pause(leader, cancellationToken);
+        }
+    }
+
+    private bool IsInTime(long start) => options.Time.GetElapsedTime(start) < _timeout;
+
+    private async Task Pause(Leader seen, CancellationToken cancellationToken)
+    {
+        await leadership.Changed(seen, cancellationToken).WaitAsync(RetryInterval, options.Time, cancellationToken)
+            .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        cancellationToken.ThrowIfCancellationRequested();
+    }
+
+    private ValueTask<T> WithTimeout<T>(Leader leader, ValueTask<T> call, CancellationToken over) =>
+        !leadership.IsCluster || call.IsCompletedSuccessfully ? call : Await(leader, call, over);
 
     // A timeout means that this member is lagging or out of disk space. The write has still taken effect.
     private async ValueTask WaitLocally(Func<CancellationToken, ValueTask> wait, CancellationToken cancellationToken)
@@ -115,12 +198,12 @@ internal sealed class LeaderCalls(ILeadership leadership, ICommitLog log, ReadBa
         }
     }
 
-    private async ValueTask<T> Await<T>(Leader leader, ValueTask<T> call)
+    private async ValueTask<T> Await<T>(Leader leader, ValueTask<T> call, CancellationToken over)
     {
         var task = call.AsTask();
 
         // This member's own writes complete or fail by themselves when it loses leadership.
-        var over = leader.IsOwn ? CancellationToken.None : leader.Over;
+        over = leader.IsOwn ? CancellationToken.None : over;
         while (true)
         {
             try

@@ -12,7 +12,8 @@ namespace Granary.Api.Routing;
 /// Makes a linearizable read on a follower wait until the follower has every write that was acknowledged before the read arrived. All waiting reads share one
 /// read index request to the leader. A read that arrives while a request is in flight waits for the next one.
 /// </summary>
-internal sealed class ReadBarrier(ILeadership leadership, ICommitLog log, IGrainFactory grains, ApiOptions options)
+internal sealed class ReadBarrier(
+    ILeadership leadership, LeaderConnection connection, ICommitLog log, IGrainFactory grains, ApiOptions options)
 {
     private static readonly TimeSpan RetryInterval = TimeSpan.FromMilliseconds(20);
 
@@ -20,9 +21,7 @@ internal sealed class ReadBarrier(ILeadership leadership, ICommitLog log, IGrain
     private const long SlowMilliseconds = 100;
 
     private readonly TimeSpan _timeout = options.WriteTimeout;
-    private readonly Lock _gate = new();
-    private Task _running = Task.CompletedTask;
-    private Task? _next;
+    private SharedRounds? _rounds;
     private long _slow;
     private long _failed;
 
@@ -33,18 +32,18 @@ internal sealed class ReadBarrier(ILeadership leadership, ICommitLog log, IGrain
     public long FailedCount => Interlocked.Read(ref _failed);
 
     /// <exception cref="EtcdException">No leader responded in time.</exception>
-    public async Task Pass(CancellationToken cancellationToken)
+    public async ValueTask Pass(CancellationToken cancellationToken)
     {
-        using var span = GrainTrace.StartWait("read barrier");
-        Task pass;
-        lock (_gate)
+        if (leadership.Leader.IsOwn && await TryConfirmOwn(cancellationToken))
         {
-            pass = _running.IsCompleted ? _running = Task.Run(ReadIndex, CancellationToken.None) : _next ??= ReadIndexAfter(_running);
+            return;
         }
 
+        using var span = GrainTrace.StartWait("read barrier");
         try
         {
-            await pass.WaitAsync(_timeout, options.Time, cancellationToken);
+            var rounds = _rounds ?? LazyInitializer.EnsureInitialized(ref _rounds, () => new SharedRounds(ReadIndex));
+            await rounds.Join().WaitAsync(_timeout, options.Time, cancellationToken);
         }
         catch (TimeoutException)
         {
@@ -53,15 +52,17 @@ internal sealed class ReadBarrier(ILeadership leadership, ICommitLog log, IGrain
         }
     }
 
-    private async Task ReadIndexAfter(Task before)
+    private async ValueTask<bool> TryConfirmOwn(CancellationToken cancellationToken)
     {
-        await before.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing | ConfigureAwaitOptions.ForceYielding);
-        lock (_gate)
+        try
         {
-            (_running, _next) = (_next!, null);
+            await log.ConfirmLeadership(cancellationToken);
+            return true;
         }
-
-        await ReadIndex();
+        catch (EtcdException exception) when (exception.Error == EtcdError.LeaderChanged)
+        {
+            return false;
+        }
     }
 
     private async Task ReadIndex()
@@ -92,11 +93,10 @@ internal sealed class ReadBarrier(ILeadership leadership, ICommitLog log, IGrain
         var leader = await leadership.WaitForLeader(timeout);
         if (leader.IsOwn)
         {
-            await log.ConfirmLeadership(timeout);
-            return true;
+            return await TryConfirmOwn(timeout);
         }
 
-        using var either = CancellationTokenSource.CreateLinkedTokenSource(timeout, leader.Over);
+        using var either = CancellationTokenSource.CreateLinkedTokenSource(timeout, connection.TokenOf(leader));
         try
         {
             var index = await grains.GetGrain<IReplicationGrain>(KeyRangeGrainKey.OfKeyspace(leader.Term)).ReadIndex(either.Token);

@@ -154,7 +154,10 @@ internal sealed class AuthService(
         EtcdException.ThrowIf(AccessRules.CheckAdmin(replica.State.Auth, caller));
         var hashed = hash is null ? ByteString.Empty : await hash();
         call.CancellationToken.ThrowIfCancellationRequested();
-        await leaders.WriteRecord(leader => router.Keyspace(leader).ChangeAuth(new AuthRequest(request), hashed, caller, call.CancellationToken), call.CancellationToken);
+        await leaders.WriteRecord(
+            caller,
+            (leader, caller) => router.Keyspace(leader).ChangeAuth(new AuthRequest(request), hashed, caller, call.CancellationToken),
+            call.CancellationToken);
         return respond(member.NewHeader());
     }
 }

@@ -114,13 +114,19 @@ internal sealed class KeyspaceAdminService(
     {
         var caller = callers.Admin(call);
         RequireClusterVersion();
-        return leaders.WriteRecord(leader => router.Keyspace(leader).ChangeRanges(key, isSplit, isAutomatic: false, caller, call.CancellationToken), call.CancellationToken);
+        return leaders.WriteRecord(
+            caller,
+            (leader, caller) => router.Keyspace(leader).ChangeRanges(key, isSplit, isAutomatic: false, caller, call.CancellationToken),
+            call.CancellationToken);
     }
 
     private Task ChangeLimit(Limit limit, Caller caller, CallContext call)
     {
         RequireClusterVersion();
-        return leaders.WriteRecord(leader => router.Keyspace(leader).ChangeLimit(limit, caller, call.CancellationToken), call.CancellationToken);
+        return leaders.WriteRecord(
+            caller,
+            (leader, caller) => router.Keyspace(leader).ChangeLimit(limit, caller, call.CancellationToken),
+            call.CancellationToken);
     }
 
     // A leader of an earlier release does not have the grain methods.

@@ -37,7 +37,11 @@ internal sealed class LeaseService(
     {
         var caller = callers.User(call);
         return await leaders.Write(
-            leader => router.Lease(leader, request.ID).Revoke(request, caller, call.CancellationToken), static response => response.Header, call.CancellationToken);
+            caller,
+            (leader, caller) => router.Lease(leader, request.ID).Revoke(request, caller, call.CancellationToken),
+            static applied => new LeaseRevokeResponse { Header = applied.NewHeader() },
+            static response => response.Header,
+            call.CancellationToken);
     }
 
     public async Task LeaseKeepAlive(
@@ -87,10 +91,16 @@ internal sealed class LeaseService(
     {
         while (true)
         {
-            var named = request.ID != 0 ? request : new LeaseGrantRequest { ID = (long)RandomId.New(), TTL = request.TTL };
+            var named = new LeaseGrantRequest { ID = request.ID != 0 ? request.ID : (long)RandomId.New(), TTL = request.TTL };
+            var ttl = Math.Max(request.TTL, ILeaseGrain.MinTtlSeconds);
             try
             {
-                return (await leaders.Once(leader => router.Lease(leader, named.ID).Grant(named, caller, cancellationToken), cancellationToken)).Response;
+                var (response, _) = await leaders.Once(
+                    caller,
+                    (leader, caller) => router.Lease(leader, named.ID).Grant(named, caller, cancellationToken),
+                    applied => new LeaseGrantResponse { Header = applied.NewHeader(), ID = named.ID, TTL = ttl },
+                    cancellationToken);
+                return response;
             }
             catch (EtcdException exception) when (exception.Error == EtcdError.LeaseExists && request.ID == 0)
             {

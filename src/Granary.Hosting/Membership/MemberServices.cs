@@ -1,5 +1,6 @@
 using System.Diagnostics.Metrics;
 using Granary.Api;
+using Granary.Api.Routing;
 using Granary.Grains.Replication;
 using Granary.Hosting.Lifetime;
 using Microsoft.Extensions.Options;
@@ -18,6 +19,7 @@ internal sealed class MemberServices(IServiceProvider host, Func<Task> growth) :
         typeof(ApiOptions), typeof(ServerRestart), typeof(SiloFailure), typeof(TimeProvider), typeof(ILoggerFactory), typeof(IMeterFactory),
         typeof(IHostApplicationLifetime), typeof(IGrainFactory), typeof(ILocalSiloDetails), typeof(ISiloStatusOracle),
         typeof(IClusterMembershipService), typeof(IOptions<ClusterMembershipOptions>), typeof(SerializerSessionPool), typeof(OtherReplicas),
+        typeof(LeaderConnection),
     ];
 
     private readonly ResourceStack _running = new();

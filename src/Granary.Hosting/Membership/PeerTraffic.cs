@@ -2,6 +2,7 @@ using System.Buffers;
 using System.Buffers.Binary;
 using System.IO.Pipelines;
 using System.Net;
+using Granary.Api.Routing;
 using Granary.Hosting.Metrics;
 using Microsoft.AspNetCore.Connections;
 using Orleans.Configuration;
@@ -17,7 +18,7 @@ namespace Granary.Hosting.Membership;
 /// Orleans sends in both directions over a connection, and only its preamble identifies the silo that opened one. The preamble is a length and an
 /// object in Orleans' version-tolerant wire format. It is read here without being consumed.
 /// </remarks>
-internal sealed class PeerTraffic(PeerMetrics metrics, SerializerSessionPool sessions)
+internal sealed class PeerTraffic(PeerMetrics metrics, SerializerSessionPool sessions, LeaderConnection leader)
 {
     private const int MaxPreambleBytes = 1024;
     private const uint SiloAddressField = 2;
@@ -45,7 +46,14 @@ internal sealed class PeerTraffic(PeerMetrics metrics, SerializerSessionPool ses
         var traffic = metrics.TrafficOf(silo);
         var (received, silentSeconds, second) = (traffic.ReceivedBytes, 0, TimeSpan.FromSeconds(1));
         await using var timer = TimeProvider.System.CreateTimer(_ => CloseIfSilent(), state: null, second, second);
-        await traffic.Serve(connection, next);
+        try
+        {
+            await traffic.Serve(connection, next);
+        }
+        finally
+        {
+            leader.OnClosed(silo);
+        }
 
         // Ticks are counted, so that a pause of this process closes nothing.
         void CloseIfSilent()

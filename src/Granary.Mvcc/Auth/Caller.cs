@@ -24,6 +24,9 @@ public sealed record Caller
 
     public bool IsServer { get; }
 
+    /// <summary>Set only on the way to the leader, for one write in a cluster.</summary>
+    public WriteOrigin? Origin { get; init; }
+
     /// <summary>An authenticated user.</summary>
     public static Caller Of(string user, ulong? tokenRevision = null) => new(user, tokenRevision, isServer: false);
 

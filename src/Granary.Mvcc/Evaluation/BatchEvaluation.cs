@@ -18,6 +18,7 @@ public sealed class BatchEvaluation
     private readonly TxnEvaluation _txns;
     private readonly List<LeaseChange> _leaseChanges = [];
     private readonly List<IMessage> _responses = [];
+    private List<LoggedOrigin>? _origins;
 
     /// <param name="committed">The state before the batch.</param>
     /// <param name="evaluatesLarge">
@@ -61,6 +62,9 @@ public sealed class BatchEvaluation
     /// <summary>The lease grants and revocations, in order. They all take the batch's position in the log.</summary>
     public IReadOnlyList<LeaseChange> LeaseChanges => _leaseChanges;
 
+    /// <summary>The writes that have an origin and changed something; null if there are none.</summary>
+    public IReadOnlyList<LoggedOrigin>? Origins => _origins;
+
     /// <summary>The batch's read set and write set of leases.</summary>
     public LeaseFacts Leases => _batch.Leases;
 
@@ -79,7 +83,8 @@ public sealed class BatchEvaluation
             throw new EtcdException(error);
         }
 
-        return request switch
+        var changes = Commits.Count + _leaseChanges.Count;
+        IMessage response = request switch
         {
             PutRequest put => Put(put),
             TxnRequest txn => Txn(txn, cancellationToken),
@@ -88,6 +93,12 @@ public sealed class BatchEvaluation
             LeaseRevokeRequest revoke => Revoke(revoke, cancellationToken),
             _ => throw new ArgumentException($"{request.Descriptor.Name} is not a write request.", nameof(request)),
         };
+        if (caller.Origin is { } origin && Commits.Count + _leaseChanges.Count > changes)
+        {
+            (_origins ??= []).Add(new LoggedOrigin(origin.Process, origin.Sequence, Commits.Count));
+        }
+
+        return response;
     }
 
     /// <summary>Grants a lease with the request's ID and TTL, both of which have already been validated.</summary>

@@ -51,6 +51,24 @@ public sealed class RaftNode : IAsyncDisposable
     /// <summary>Handles a request from another member. If it throws, the transport must send no response.</summary>
     public Task<RaftResponse> Handle(RaftRequest request) => _handler.Handle(request);
 
+    /// <summary>Starts an election early, because the leader of a term has exited. That leader must not have relied on its lease.</summary>
+    /// <remarks>If the other voters still hear from it, they reject the pre-vote, so a mistake disturbs nothing.</remarks>
+    public async Task Replace(ulong leader, long term, CancellationToken cancellationToken)
+    {
+        await _handler.ReleaseFrom(term, cancellationToken);
+
+        // The voters take turns, so that they do not split the vote. An attempt fails if another voter has not noticed yet.
+        var voters = _log.Voters.Ids.Where(id => id != leader).Order().ToList();
+        var turn = _options.Times.HeartbeatInterval * 0.4;
+        var rank = voters.IndexOf(_options.MemberId) + (_options.IsReluctant ? voters.Count : 0);
+        await Task.Delay(turn * (Math.Max(rank, 0) + 0.1), cancellationToken);
+        for (var attempt = 1; attempt <= 3 && voters.Contains(_options.MemberId) && _log.Term == term && _cluster.MayCampaign; attempt++)
+        {
+            await _cluster.CampaignNow();
+            await Task.Delay(turn * voters.Count * attempt, cancellationToken);
+        }
+    }
+
     /// <summary>Waits until this member is the leader and has committed all entries of earlier terms.</summary>
     public async Task<RaftTerm> WaitForLeadership(CancellationToken cancellationToken)
     {

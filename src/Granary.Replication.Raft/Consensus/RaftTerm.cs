@@ -1,4 +1,5 @@
 using Granary.Mvcc.Errors;
+using Granary.Replication.Engines;
 using Granary.Replication.Raft.Library;
 using Granary.Replication.Raft.Startup;
 using Granary.Replication.Raft.Storage;
@@ -14,11 +15,13 @@ public sealed class RaftTerm
     private readonly RaftLog _log;
     private readonly RaftOptions _options;
     private readonly LeaderLease _lease;
+    private readonly LeaderConfirmation _confirmation;
 
     internal RaftTerm(LibraryCluster cluster, RaftLog log, RaftOptions options, long number, CancellationToken lost)
     {
         (_cluster, _log, _options, Number, Lost) = (cluster, log, options, number, lost);
-        _lease = new LeaderLease(options.Times.ElectionTimeout, options.Times.RequestTimeout, options.Clock, lost);
+        _lease = new LeaderLease(options.Times.ElectionTimeout, options.Clock, lost);
+        _confirmation = new LeaderConfirmation(new QuorumCheck(log, options, number, cluster.NewLink).Run, _lease, options.Times, lost);
         Ended = Task.Run(RenewLease, CancellationToken.None);
     }
 
@@ -34,7 +37,7 @@ public sealed class RaftTerm
 
     /// <summary>Returns once this member is confirmed to have been the leader at some point after the call started, so that a local read is linearizable.</summary>
     public ValueTask ConfirmLeadership(CancellationToken cancellationToken) =>
-        _log.Safeguards.HasFlag(Safeguards.LeaderLease) || Lost.IsCancellationRequested ? _lease.Wait(cancellationToken) : default;
+        _log.Safeguards.HasFlag(Safeguards.LeaderLease) || Lost.IsCancellationRequested ? _confirmation.Wait(cancellationToken) : default;
 
     /// <summary>Appends an entry, and returns its index once a majority of the voters have it on disk.</summary>
     /// <exception cref="EtcdException">The entry is too large, or the term is over. If the outcome is unknown, a later leader may still commit the entry.</exception>

@@ -33,6 +33,7 @@ internal sealed class LibraryCluster : RaftCluster<Peer>
     {
         AuditTrail = state;
         (_state, _log, _options, _transport, _promise, _logger) = (state, log, options, transport, promise, logger);
+        LeaderChanged += (cluster, leader) => _ = CommitFirstEntry(leader);
     }
 
     public Safeguards Safeguards => _log.Safeguards;
@@ -241,6 +242,22 @@ internal sealed class LibraryCluster : RaftCluster<Peer>
     }
 
     private Peer NewPeer(ulong member) => new(this, _log, member, _options, member == _options.MemberId ? null : NewLink(member));
+
+    // A new leader's first round only finds the end of each follower's log, and the library waits a heartbeat interval before the next.
+    private async Task CommitFirstEntry(Peer? leader)
+    {
+        try
+        {
+            for (var round = 0; round < 4 && leader is { IsRemote: false } && LeadershipToken.IsCancellationRequested; round++)
+            {
+                await ForceReplicationAsync(LifecycleToken);
+            }
+        }
+        catch (Exception exception) when (exception is OperationCanceledException || IsEndOfTerm(exception))
+        {
+            // The term is over.
+        }
+    }
 
     // A new cluster has no leader whose timeout it must wait for. Each attempt aborts the previous one, so the pauses grow until the ordinary timer takes over.
     private async Task CampaignAsFounder()

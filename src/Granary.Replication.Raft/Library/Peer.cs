@@ -123,9 +123,29 @@ internal sealed class Peer(LibraryCluster cluster, RaftLog log, ulong memberId, 
             request = request with { Entries = all };
         }
 
-        var response = await Send(request, token);
+        var response = await SendWithRetries(request, token);
         _acknowledged = response.IsAccepted ? (request.Term, request.PreviousIndex + request.Entries.Count) : default;
         return response;
+    }
+
+    // The library steps down after one round without a majority. A voter that the majority needs gets the election timeout instead.
+    private async Task<RaftResponse> SendWithRetries(RaftRequest.Append request, CancellationToken token)
+    {
+        var start = options.Clock.GetTimestamp();
+        while (true)
+        {
+            try
+            {
+                return await Send(request, token);
+            }
+            catch (MemberUnavailableException) when (IsNeeded() && options.Clock.GetElapsedTime(start) < options.Times.ElectionTimeout)
+            {
+                await Task.Delay(options.Times.HeartbeatInterval / 20, token);
+            }
+        }
+
+        bool IsNeeded() => cluster.Progress.HasResponded(memberId, options.Times.ElectionTimeout)
+            && 2 * log.Voters.Ids.Count(id => id == memberId || cluster.Progress.HasFailed(id)) >= log.Voters.Ids.Count;
     }
 
     private async Task<RaftResponse> Send(RaftRequest request, CancellationToken token)

@@ -56,6 +56,18 @@ internal sealed class RequestHandler(LibraryCluster cluster, RaftLog log, VotePr
         }
     }
 
+    /// <summary>Ends the promise to the leader of a term, which has exited and needed no lease. Its next request would renew it.</summary>
+    public async Task ReleaseFrom(long term, CancellationToken cancellationToken)
+    {
+        await _turn.WaitAsync(cancellationToken);
+        if (log.Term == term)
+        {
+            promise.Release();
+        }
+
+        _turn.Release();
+    }
+
     private RaftResponse Rejection() => new(log.Term, IsAccepted: false);
 
     // This member has acknowledged no later leader, because it stores a leader's term first. The leases of earlier leaders ended before the sender's election.

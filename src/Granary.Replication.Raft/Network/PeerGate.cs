@@ -18,10 +18,13 @@ internal sealed class PeerGate(RaftEngineOptions options, Identity identity, Clu
         PeerUrls = { options.PeerUrls },
         ElectionTimeoutMilliseconds = (long)options.Times.ElectionTimeout.TotalMilliseconds,
         Refusal = refusal,
+        NeedsNoLease = !options.Times.ReadsByLease,
     };
 
     public TimeSpan ElectionTimeoutOf(ulong member) => _hellos.TryGetValue(member, out var hello)
         ? TimeSpan.FromMilliseconds(hello.ElectionTimeoutMilliseconds) : options.Times.ElectionTimeout;
+
+    public bool NeedsNoLease(ulong member) => _hellos.GetValueOrDefault(member) is { NeedsNoLease: true };
 
     /// <summary>The URLs to try for a member. Those that it has stated itself cover a member that this one's log does not have yet.</summary>
     public IReadOnlyList<string> UrlsOf(ulong member) => [.. (view.Latest.Find(member)?.PeerUrls ?? []).Union(_hellos.GetValueOrDefault(member)?.PeerUrls ?? [])];

@@ -9,9 +9,11 @@ namespace Granary.Replication.Raft.Network;
 /// <param name="gate">Admits them.</param>
 /// <param name="options">This member's settings.</param>
 /// <param name="handle">Handles a member's request, and returns null if it has no response.</param>
+/// <param name="onClosed">Called when the connection of an admitted member has failed or was closed.</param>
 /// <param name="logger">Logs unexpected failures.</param>
 internal sealed partial class PeerServer(
-    PeerGate gate, RaftEngineOptions options, Func<ulong, PeerRequest, CancellationToken, Task<PeerResponse?>> handle, ILogger logger)
+    PeerGate gate, RaftEngineOptions options, Func<ulong, PeerRequest, CancellationToken, Task<PeerResponse?>> handle,
+    Action<ulong> onClosed, ILogger logger)
 {
     private static readonly TimeSpan HandshakeTimeout = TimeSpan.FromSeconds(10);
 
@@ -57,6 +59,10 @@ internal sealed partial class PeerServer(
         catch (Exception exception) when (!PeerConnection.IsFailure(exception))
         {
             LogFailed(logger, exception, other.MemberId);
+        }
+        catch (Exception) when (refusal == Refusal.None)
+        {
+            onClosed(other.MemberId);
         }
     }
 

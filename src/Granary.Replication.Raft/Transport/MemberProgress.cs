@@ -12,6 +12,7 @@ internal sealed class MemberProgress
     {
         var progress = _members.GetOrAdd(member, static _ => new Progress());
         progress.Responded.Note();
+        progress.HasFailed = false;
         var index = request switch
         {
             RaftRequest.Append append => append.PreviousIndex + append.Entries.Count,
@@ -42,8 +43,15 @@ internal sealed class MemberProgress
 
     public bool HasResponded(ulong member, TimeSpan within) => _members.TryGetValue(member, out var progress) && progress.Responded.IsWithin(within);
 
+    public void RecordFailure(ulong member) => _members.GetOrAdd(member, static _ => new Progress()).HasFailed = true;
+
+    /// <summary>Whether the last request to a member has failed.</summary>
+    public bool HasFailed(ulong member) => _members.TryGetValue(member, out var progress) && progress.HasFailed;
+
     private sealed class Progress
     {
+        public volatile bool HasFailed;
+
         public LastTime Responded { get; } = new();
 
         public (long Term, long Index) Match { get; set; }

@@ -52,6 +52,7 @@ internal sealed class PeerLink(IRaftTransport transport, ulong self, ulong membe
             _voteTimeout = isVote && exception is TimeoutException ? Math.Min(2 * _voteTimeout, MaxVoteTimeout) : _voteTimeout;
             _bytesPerSecond = bytes > 0 && exception is TimeoutException ? Math.Max(_bytesPerSecond / 4, MinBytesPerSecond) : _bytesPerSecond;
             _isSilent = true;
+            progress.RecordFailure(member);
             StartPing();
             _failed.Note();
             throw;

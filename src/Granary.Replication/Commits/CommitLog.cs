@@ -81,26 +81,16 @@ public sealed partial class CommitLog : ICommitLog, IDisposable
         return pending.Completion.Task;
     }
 
-    public Task Compact(long revision, Caller caller)
-    {
-        var pending = new PendingCompaction(revision, caller);
-        _waiting.Add(pending);
-        return pending.Completion.Task;
-    }
+    public Task Compact(long revision, Caller caller) => Add(new PendingCompaction(revision, caller));
 
-    public Task Administer(LogRecord record, Caller caller)
-    {
-        var pending = new PendingAdminRecord(record, caller);
-        _waiting.Add(pending);
-        return pending.Completion.Task;
-    }
+    public Task Administer(LogRecord record, Caller caller) => Add(new PendingAdminRecord(record, caller));
 
-    public Task ChangeAuth(Func<AuthState, AuthChange?> evaluate)
-    {
-        var pending = new PendingAuthChange(evaluate);
-        _waiting.Add(pending);
-        return pending.Completion.Task;
-    }
+    public Task ChangeAuth(Func<AuthState, AuthChange?> evaluate, WriteOrigin? origin = null) =>
+        Add(new PendingAuthChange(evaluate, origin));
+
+    public Task Fence(WriteOrigin origin) => Add(new PendingFence(origin));
+
+    public bool IsFenced(WriteOrigin origin) => _groups.IsFenced(origin);
 
     /// <summary>Waits until the pending records are processed. Later ones are rejected, and may be sent to the next leader.</summary>
     public void EndTerm()
@@ -147,6 +137,12 @@ public sealed partial class CommitLog : ICommitLog, IDisposable
     private bool CanApplyDeferred => _failure is null && _replica.CanApplyDeferred;
 
     private bool IsLost => _records.Lost.IsCancellationRequested && _failure is null;
+
+    private Task Add(PendingSystemRecord pending)
+    {
+        _waiting.Add(pending);
+        return pending.Completion.Task;
+    }
 
     // How long the log's thread waits when there is nothing to write.
     private TimeSpan WaitTimeout() =>

@@ -2,6 +2,7 @@ using System.Buffers;
 using System.Diagnostics;
 using Granary.Log;
 using Granary.Mvcc;
+using Granary.Mvcc.Auth;
 using Granary.Mvcc.Errors;
 using Granary.Storage.Binary;
 using Granary.Storage.Replicas;
@@ -42,6 +43,8 @@ internal sealed partial class GroupCommit
         BeginTerm(options);
         _sequencer = new Sequencer(replica.State, replica.Quotas);
     }
+
+    public bool IsFenced(WriteOrigin origin) => _sequencer.IsFenced(origin.Process, origin.Sequence);
 
     /// <summary>Commits a group and completes all its pending records.</summary>
     /// <exception cref="LogFailedException">It is unknown which records of the group are durable. No sequenced record has been
@@ -129,7 +132,8 @@ internal sealed partial class GroupCommit
         {
             if (_sequencer.Sequence(pending, _replica.State.Term, _space.Disk) is { } record)
             {
-                Encode(record);
+                var logged = pending.Origins is { } origins ? new OriginsRecord(origins, record) : record;
+                Encode(logged);
                 if (_encoded.Written.Length > _records.MaxRecordBytes || record.MinClusterVersion > version)
                 {
                     pending.Fail(new EtcdException(record.MinClusterVersion > version ? EtcdError.NotCapable : EtcdError.RequestTooLarge));
@@ -147,7 +151,7 @@ internal sealed partial class GroupCommit
                     continue;
                 }
 
-                pending.Record = record;
+                pending.Record = logged;
                 bytes += _encoded.Written.Length;
                 commits += _sequencer.Advance(pending, record, pending.Index);
             }

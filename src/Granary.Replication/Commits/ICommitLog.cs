@@ -50,5 +50,12 @@ public interface ICommitLog
     /// <param name="evaluate">Computes the change from the state after all sequenced records, or returns null if nothing changes. It is
     /// called once, on the log's thread, and an exception that it throws becomes the outcome.</param>
     /// <exception cref="Mvcc.Errors.EtcdException">As for a batch, or thrown by <paramref name="evaluate"/>.</exception>
-    Task ChangeAuth(Func<AuthState, AuthChange?> evaluate);
+    Task ChangeAuth(Func<AuthState, AuthChange?> evaluate, WriteOrigin? origin = null);
+
+    /// <summary>Ensures that a write is not appended from now on. If it was appended before, it is applied when this returns.</summary>
+    /// <exception cref="Mvcc.Errors.EtcdException">This member is not the leader in the origin's term.</exception>
+    Task Fence(WriteOrigin origin);
+
+    /// <summary>Whether a write was fenced, so that every batch with it would conflict.</summary>
+    bool IsFenced(WriteOrigin origin);
 }

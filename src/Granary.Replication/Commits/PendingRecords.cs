@@ -1,5 +1,6 @@
 using Granary.Mvcc.Auth;
 using Granary.Mvcc.Errors;
+using Granary.Mvcc.Evaluation;
 using Granary.Storage.Replicas;
 
 namespace Granary.Replication.Commits;
@@ -13,6 +14,9 @@ internal abstract class PendingRecord
 
     public long Index { get; set; }
 
+    /// <summary>The origins to log with the record; null if it has none.</summary>
+    public abstract IReadOnlyList<LoggedOrigin>? Origins { get; }
+
     public abstract void Commit();
 
     public abstract void Fail(Exception exception);
@@ -22,6 +26,8 @@ internal abstract class PendingRecord
 internal sealed class PendingBatch(CommitBatch batch) : PendingRecord
 {
     public CommitBatch Batch => batch;
+
+    public override IReadOnlyList<LoggedOrigin>? Origins => batch.Evaluation.Origins;
 
     public TaskCompletionSource<AppendOutcome> Completion { get; } = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
@@ -34,9 +40,13 @@ internal sealed class PendingBatch(CommitBatch batch) : PendingRecord
 /// A record that changes no key. Its outcome may depend on earlier records of the same group, which are not yet durable, so even a
 /// rejection is reported only after the group's flush.
 /// </summary>
-internal abstract class PendingSystemRecord : PendingRecord
+internal abstract class PendingSystemRecord(WriteOrigin? origin) : PendingRecord
 {
     private EtcdException? _refused;
+
+    public WriteOrigin? Origin => origin;
+
+    public override IReadOnlyList<LoggedOrigin>? Origins => origin is null ? null : [new(origin.Process, origin.Sequence, Commits: 0)];
 
     public TaskCompletionSource Completion { get; } = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
@@ -57,8 +67,11 @@ internal abstract class PendingSystemRecord : PendingRecord
     public override void Fail(Exception exception) => Completion.TrySetException(exception);
 }
 
+/// <summary>A request to fence a write. It adds nothing to the log.</summary>
+internal sealed class PendingFence(WriteOrigin origin) : PendingSystemRecord(origin);
+
 /// <summary>A requested compaction.</summary>
-internal sealed class PendingCompaction(long revision, Caller caller) : PendingSystemRecord
+internal sealed class PendingCompaction(long revision, Caller caller) : PendingSystemRecord(caller.Origin)
 {
     public Caller Caller => caller;
 
@@ -66,7 +79,7 @@ internal sealed class PendingCompaction(long revision, Caller caller) : PendingS
 }
 
 /// <summary>An alarm, the URLs of this member, a limit or a range change.</summary>
-internal sealed class PendingAdminRecord(LogRecord content, Caller caller) : PendingSystemRecord
+internal sealed class PendingAdminRecord(LogRecord content, Caller caller) : PendingSystemRecord(caller.Origin)
 {
     public Caller Caller => caller;
 
@@ -74,7 +87,7 @@ internal sealed class PendingAdminRecord(LogRecord content, Caller caller) : Pen
 }
 
 /// <summary>A request that may change users, roles or whether authentication is enabled.</summary>
-internal sealed class PendingAuthChange(Func<AuthState, AuthChange?> evaluate) : PendingSystemRecord
+internal sealed class PendingAuthChange(Func<AuthState, AuthChange?> evaluate, WriteOrigin? origin) : PendingSystemRecord(origin)
 {
     public AuthRecord? Evaluate(AuthState state)
     {

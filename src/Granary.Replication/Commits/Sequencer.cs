@@ -1,3 +1,4 @@
+using System.Collections.Concurrent;
 using Google.Protobuf;
 using Granary.Mvcc.Auth;
 using Granary.Mvcc.Errors;
@@ -38,6 +39,7 @@ namespace Granary.Replication.Commits;
 /// or a revocation could miss a key that another range has just attached.
 /// </item>
 /// <item>Together with the batches of other ranges, it would exceed a quota.</item>
+/// <item>One of its writes was fenced, because its sender may have sent it again.</item>
 /// </list>
 /// <para>
 /// A conflicting batch leaves nothing in the log. Its grain re-evaluates and retries it, which the client does not see. Two cases fail
@@ -50,6 +52,9 @@ internal sealed class Sequencer(ReplicaState state, QuotaCounters quotas)
 
     // What the batches of the current group add to the usage of each quota's prefix.
     private readonly Dictionary<ByteString, DataSize> _unappliedUsage = new(KeyComparer.Instance);
+
+    // Kept for the whole term. Each failed connection adds only the writes that were in flight on it.
+    private readonly ConcurrentDictionary<(ulong Process, long Sequence), bool> _fenced = new();
     private RangeMap _ranges = state.Ranges!;
     private LimitSet _limits = state.Limits;
     private long _compactedRevision = state.CompactedRevision;
@@ -61,6 +66,9 @@ internal sealed class Sequencer(ReplicaState state, QuotaCounters quotas)
     /// <summary>The revision after all sequenced records, whether or not they have been applied.</summary>
     public long LastRevision { get; private set; } = state.Revision;
 
+    /// <summary>Whether a write was fenced. Any thread may ask.</summary>
+    public bool IsFenced(ulong process, long sequence) => _fenced.ContainsKey((process, sequence));
+
     /// <summary>Starts a group. All earlier records must have been applied.</summary>
     public void BeginGroup() => _unappliedUsage.Clear();
 
@@ -71,6 +79,14 @@ internal sealed class Sequencer(ReplicaState state, QuotaCounters quotas)
     {
         switch (pending)
         {
+            case PendingFence { Origin: { } fenced } when fenced.Term == term:
+                _fenced[(fenced.Process, fenced.Sequence)] = true;
+                return null;
+
+            case PendingSystemRecord { Origin: { } origin } when origin.Term != term || IsFenced(origin.Process, origin.Sequence):
+                pending.Fail(new EtcdException(EtcdError.LeaderChanged));
+                return null;
+
             case PendingCompaction compaction:
                 if ((AccessRules.CheckAdmin(_auth, compaction.Caller)
                     ?? CompactionRules.Check(compaction.Revision, _compactedRevision, LastRevision)) is { } error)
@@ -110,6 +126,7 @@ internal sealed class Sequencer(ReplicaState state, QuotaCounters quotas)
                 if (!_ranges.Contains(batch.Ranges)
                     || (batch.Evaluation.ReliesOnFirstRevision && batch.Evaluation.FirstRevision != first)
                     || batch.EvaluatedAt < _rulesIndex
+                    || batch.Evaluation.Origins?.Any(one => IsFenced(one.Process, one.Sequence)) is true
                     || !_leases.Hold(batch.Evaluation.Leases, batch.EvaluatedAt)
                     || batch.Evaluation.Quotas?.Fits(UsageOf) is false)
                 {

@@ -9,6 +9,9 @@ public sealed record ClusterTimes
     /// <summary>How often the leader sends a heartbeat.</summary>
     public TimeSpan HeartbeatInterval { get; init; } = TimeSpan.FromMilliseconds(100);
 
+    /// <summary>Whether the leader serves linearizable reads from its lease, which trusts its clock, without a round trip.</summary>
+    public bool ReadsByLease { get; init; }
+
     /// <summary>How long a request waits for a leader: five seconds plus two election timeouts, as in etcd.</summary>
     public TimeSpan RequestTimeout => TimeSpan.FromSeconds(5) + (2 * ElectionTimeout);
 }

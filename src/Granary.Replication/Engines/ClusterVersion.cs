@@ -12,8 +12,11 @@ public static class ClusterVersion
     /// <summary>Adds the records that change ranges and limits, and the grain call that reports a member's load.</summary>
     public const int RangesAndLimits = 2;
 
+    /// <summary>Adds the record that names the origins of writes.</summary>
+    public const int WriteOrigins = 3;
+
     /// <summary>The highest version that this release supports. Only the tests of rolling upgrades set it, to emulate the next release.</summary>
-    public static int Supported { get; internal set; } = RangesAndLimits;
+    public static int Supported { get; internal set; } = WriteOrigins;
 
     /// <summary>Returns the cluster version for members that support the given ones. A member that has never started has 0, and is checked when it does.</summary>
     public static int Raised(int current, IEnumerable<int> maxVersions) => Math.Max(current, maxVersions.Where(static version => version > 0).DefaultIfEmpty().Min());

@@ -9,6 +9,9 @@ public interface ILeadership
     /// <summary>Whether the log is replicated. If not, this process is always the leader.</summary>
     bool IsCluster => true;
 
+    /// <summary>Whether every member can read a log that names the origins of writes.</summary>
+    bool LogsOrigins => false;
+
     /// <summary>Whether this member is a learner, which follows but never becomes the leader.</summary>
     bool IsLearner { get; }
 

@@ -10,6 +10,8 @@ internal sealed class ClusterLeadership(RoleLoop roles, ILogEngine engine, Known
 {
     public ulong MemberId => roles.MemberId;
 
+    public bool LogsOrigins => roles.Version >= ClusterVersion.WriteOrigins;
+
     public bool IsLearner => engine.IsLearner && !Leader.IsOwn;
 
     public Leader Leader => known.Leader;

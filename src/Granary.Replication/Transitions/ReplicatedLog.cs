@@ -28,5 +28,9 @@ internal sealed class ReplicatedLog(RoleLoop roles, Replica replica, Func<DiskCa
 
     public Task Administer(LogRecord record, Caller caller) => Leading.Administer(record, caller);
 
-    public Task ChangeAuth(Func<AuthState, AuthChange?> evaluate) => Leading.ChangeAuth(evaluate);
+    public Task ChangeAuth(Func<AuthState, AuthChange?> evaluate, WriteOrigin? origin = null) => Leading.ChangeAuth(evaluate, origin);
+
+    public Task Fence(WriteOrigin origin) => Leading.Fence(origin);
+
+    public bool IsFenced(WriteOrigin origin) => roles.Leading?.IsFenced(origin) is true;
 }

@@ -67,6 +67,8 @@ public sealed partial class RoleLoop : IDisposable
     /// <summary>Whether this member is the leader, and rejects writes for a lack of space that another leader would not have.</summary>
     public bool IsOwnDiskFull => _leading is { IsOwnDiskFull: true };
 
+    internal int Version => _logOptions.ClusterVersion();
+
     internal ulong MemberId { get; private set; }
 
     /// <summary>The commit log of this member's term; null while it is not the leader.</summary>

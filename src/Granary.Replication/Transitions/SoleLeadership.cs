@@ -21,6 +21,8 @@ public sealed class SoleLeadership : ILeadership, IDisposable
 
     public bool IsCluster => _cluster is not null;
 
+    public bool LogsOrigins => _cluster is { LogsOrigins: true };
+
     public bool IsLearner => false;
 
     // The own term is read first: if it has ended, the cluster's is certainly visible.

@@ -36,5 +36,9 @@ public sealed class SoleLog(CommitLog own) : ICommitLog
 
     public Task Administer(LogRecord record, Caller caller) => _current.Administer(record, caller);
 
-    public Task ChangeAuth(Func<AuthState, AuthChange?> evaluate) => _current.ChangeAuth(evaluate);
+    public Task ChangeAuth(Func<AuthState, AuthChange?> evaluate, WriteOrigin? origin = null) => _current.ChangeAuth(evaluate, origin);
+
+    public Task Fence(WriteOrigin origin) => _current.Fence(origin);
+
+    public bool IsFenced(WriteOrigin origin) => _current.IsFenced(origin);
 }

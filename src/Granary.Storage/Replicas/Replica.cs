@@ -49,6 +49,7 @@ public sealed class Replica : IDisposable
         _applier = new RecordApplier(_staged, _versions, _cleanup);
         _waiters = new CleanupWaiters(_views, _publishing);
         Feed = new CommitFeed(_staged.State.Revision, feedBytes);
+        InFlight = new WritesInFlight(View);
     }
 
     /// <summary>
@@ -73,6 +74,8 @@ public sealed class Replica : IDisposable
 
     /// <summary>The most recent commits. Each is added after it has become visible.</summary>
     public CommitFeed Feed { get; }
+
+    public WritesInFlight InFlight { get; }
 
     /// <summary>Estimates the size of any prefix.</summary>
     public StoreSizes Sizes { get; }
@@ -120,6 +123,20 @@ public sealed class Replica : IDisposable
         if (index != _staged.State.AppliedIndex + 1)
         {
             throw new InvalidOperationException($"Record {index} does not directly follow the applied index {_staged.State.AppliedIndex}.");
+        }
+
+        if (record is OriginsRecord origins)
+        {
+            var revision = _staged.State.Revision;
+            Apply(index, origins.Content);
+            InFlight.Note(origins.Origins, index, revision);
+            return;
+        }
+
+        if (record is CompactionRecord && InFlight.NeedsHistory())
+        {
+            Publish();
+            InFlight.PinHistory(skipsRecords: false);
         }
 
         if (HasDeferred && record is CommitsRecord { HasBulkDeletion: true })
@@ -177,6 +194,7 @@ public sealed class Replica : IDisposable
     public void Replace(Action<IStore> fill)
     {
         Publish();
+        InFlight.PinHistory(skipsRecords: true);
         _staged.BeginChange();
         var old = _content;
         lock (_replacing)

@@ -31,6 +31,17 @@ public sealed class RaftFailoverTests : RaftTest
         Assert.Equal(0, check.ExitCode);
     }
 
+    [Fact]
+    [Trait(Tier.Name, Tier.Native)]
+    public async Task A_killed_leader_is_replaced_without_the_election_timeout()
+    {
+        // The heartbeat interval also separates the candidates, which on a busy machine could split the vote.
+        var group = await Found(3, "--election-timeout=50000", "--heartbeat-interval=2000");
+        var leader = await group.AwaitLeader(Generous, Stop);
+        await leader.Kill(Stop);
+        await Put(AnyBut(group, leader), "a", "1", deadline: TimeSpan.FromSeconds(40));
+    }
+
     // No election can start by a timeout within this test, so each new leader has been handed its leadership.
     [Fact]
     [Trait(Tier.Name, Tier.Native)]
@@ -102,7 +113,7 @@ public sealed class RaftFailoverTests : RaftTest
     [Trait(Tier.Name, Tier.Full)]
     public async Task A_leader_serves_reads_while_a_follower_has_a_much_shorter_election_timeout()
     {
-        var group = await Found(3, "--election-timeout=30000");
+        var group = await Found(3, "--election-timeout=30000", "--leader-lease-reads");
         var leader = await group.AwaitLeader(Generous, Stop);
         var changed = AnyBut(group, leader);
         await changed.Stop(Stop);

@@ -54,5 +54,9 @@ internal sealed class InMemoryLog(params Replica[] replicas) : ICommitLog
 
     public Task Administer(LogRecord record, Caller caller) => throw new NotSupportedException();
 
-    public Task ChangeAuth(Func<AuthState, AuthChange?> evaluate) => throw new NotSupportedException();
+    public Task Fence(WriteOrigin origin) => throw new NotSupportedException();
+
+    public bool IsFenced(WriteOrigin origin) => false;
+
+    public Task ChangeAuth(Func<AuthState, AuthChange?> evaluate, WriteOrigin? origin = null) => throw new NotSupportedException();
 }

@@ -29,9 +29,12 @@ internal sealed class MemberProcess(SimulatedCluster cluster, SimulatedMember me
 
     public long Applied => Interlocked.Read(ref _applied);
 
+    public FreezableClock Clock { get; } = new();
+
     public async Task Start()
     {
-        Node = await RaftNode.Start(Log, new RaftOptions(Id, cluster.Times) { MaxBatchBytes = cluster.MaxBatchBytes }, this, this, NullLogger.Instance, Crashed);
+        var options = new RaftOptions(Id, cluster.Times) { MaxBatchBytes = cluster.MaxBatchBytes, Clock = Clock };
+        Node = await RaftNode.Start(Log, options, this, this, NullLogger.Instance, Crashed);
         _running = Task.WhenAll(Task.Run(Apply), Task.Run(Lead));
     }
 

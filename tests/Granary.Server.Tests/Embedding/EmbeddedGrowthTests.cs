@@ -38,6 +38,7 @@ public sealed class EmbeddedGrowthTests : IDisposable
             ["name"] = name,
             ["data-dir"] = Path.Combine(_home, name),
             ["listen-client-urls"] = "http://127.0.0.1:0",
+            ["advertise-client-urls"] = "http://127.0.0.1:0",
             ["listen-peer-urls"] = peerUrl,
             ["election-timeout"] = "5000",
             ["log-level"] = "fatal",

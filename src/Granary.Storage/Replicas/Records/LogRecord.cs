@@ -20,6 +20,7 @@ public abstract record LogRecord
         Auth = 6,
         Ranges = 7,
         Limit = 8,
+        Origins = 9,
     }
 
     /// <summary>The first cluster version whose members can all apply this record. The leader rejects it in an earlier one.</summary>
@@ -29,8 +30,16 @@ public abstract record LogRecord
     public static LogRecord Decode(ReadOnlySpan<byte> bytes)
     {
         var reader = new ByteReader(bytes);
+        var record = DecodeAny(ref reader);
+        return reader.IsAtEnd ? record : throw new InvalidDataException("a log record has trailing bytes");
+    }
+
+    public abstract void Encode(ByteWriter target);
+
+    private protected static LogRecord DecodeAny(ref ByteReader reader)
+    {
         var kind = (Kind)reader.Byte();
-        LogRecord record = kind switch
+        return kind switch
         {
             Kind.Term => TermRecord.Decode(ref reader),
             Kind.Commits => CommitsRecord.Decode(ref reader, BulkDeletionCodec.Read),
@@ -40,12 +49,10 @@ public abstract record LogRecord
             Kind.Auth => AuthRecord.Decode(ref reader),
             Kind.Ranges => RangeChangeRecord.Decode(ref reader),
             Kind.Limit => new LimitRecord(Protos.Admin.Limit.Parser.ParseFrom(reader.LengthAndBytes())),
+            Kind.Origins => OriginsRecord.Decode(ref reader),
             _ => throw new InvalidDataException($"a log record has the unknown kind {(byte)kind}"),
         };
-        return reader.IsAtEnd ? record : throw new InvalidDataException("a log record has trailing bytes");
     }
-
-    public abstract void Encode(ByteWriter target);
 
     // Each element takes a byte at least, so a count beyond the rest is damage and not a reason to allocate.
     private protected static int Count(ref ByteReader reader)

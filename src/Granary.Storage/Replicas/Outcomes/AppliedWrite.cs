@@ -1,0 +1,16 @@
+using Granary.Mvcc.Evaluation;
+using Granary.Protos;
+
+namespace Granary.Storage.Replicas;
+
+/// <summary>A write that was found in the log.</summary>
+/// <param name="Index">The index of its record.</param>
+/// <param name="Revision">The store's revision after it.</param>
+/// <param name="View">A state that has the write and its history.</param>
+public readonly record struct AppliedWrite(long Index, long Revision, ReplicaView View)
+{
+    public ResponseHeader NewHeader() => new() { Revision = Revision };
+
+    /// <inheritdoc cref="PastWrites.Before" path="/summary"/>
+    public BatchEvaluation Replay() => PastWrites.Before(Revision, View);
+}

@@ -1,0 +1,85 @@
+using Granary.Benchmarks.Comparisons;
+using Granary.Benchmarks.Reports;
+using Granary.TestSupport;
+
+namespace Granary.Benchmarks.Adversity;
+
+/// <summary>Puts three members of etcd and of Granary through each scenario, and reports what clients of the healthy members see.</summary>
+internal sealed class AdversityComparison(int rounds, string only, Report report)
+{
+    private static readonly TimeSpan Recovery = TimeSpan.FromSeconds(60);
+
+    public async Task Run(CancellationToken cancellationToken)
+    {
+        var scenarios = Scenario.All.Where(scenario => scenario.Name.Contains(only, StringComparison.Ordinal)).ToList();
+        if (scenarios.Count == 0)
+        {
+            throw new ArgumentException($"--only must be part of one of: {string.Join("; ", Scenario.All.Select(static one => one.Name))}");
+        }
+
+        var etcd = await Measure(Product.Etcd, scenarios, cancellationToken);
+        var granary = await Measure(Product.Granary, scenarios, cancellationToken);
+        Table($"Longest pause in ms, median of {rounds} rounds", static all => Median.Of(all, static one => one.Pause.TotalMilliseconds));
+        Table("Failed calls", static all => all.Sum(static one => one.Failures));
+        Table("Closed watches", static all => all.Sum(static one => one.ClosedWatches));
+
+        void Table(string title, Func<List<Outcome>, double> figure)
+        {
+            var table = report.Table(title);
+            scenarios.ForEach(one => table.Row(one.Name, "F0", Better.Less, figure(etcd[one]), figure(granary[one])));
+        }
+    }
+
+    private static async Task<Outcome> Measure(RaftGroup group, Scenario scenario, CancellationToken cancellationToken)
+    {
+        await WithLoad(group.Servers, static () => Task.CompletedTask, cancellationToken);
+        var leader = await group.AwaitLeader(Recovery, cancellationToken);
+        var victim = scenario.HitsLeader ? leader : group.Servers.First(server => server != leader);
+        var run = new Scenario.Context(group, leader, victim, cancellationToken);
+        return await WithLoad(run.Others, () => scenario.Inject(run), cancellationToken);
+    }
+
+    // The servers respond before the fault starts, and again after it.
+    private static async Task<Outcome> WithLoad(IEnumerable<Server> servers, Func<Task> fault, CancellationToken cancellationToken)
+    {
+        using var ending = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
+        var loads = servers.Select(static server => new SteadyLoad(server)).ToList();
+        var running = Task.WhenAll(loads.Select(load => load.Run(ending.Token)));
+        try
+        {
+            await AllRespond();
+            await fault();
+            await AllRespond();
+        }
+        finally
+        {
+            await ending.CancelAsync();
+            await running;
+        }
+
+        return new Outcome(loads.Max(one => one.LongestPause), loads.Sum(one => one.Failures), loads.Count(one => one.WasWatchClosed));
+
+        Task AllRespond() => Task.WhenAll(loads.Select(load =>
+        {
+            var needed = load.Responses + 30;
+            return Eventually.Holds("puts succeed", () => Task.FromResult(load.Responses > needed), Recovery, cancellationToken);
+        }));
+    }
+
+    private async Task<Dictionary<Scenario, List<Outcome>>> Measure(
+        Product product, List<Scenario> scenarios, CancellationToken cancellationToken)
+    {
+        await using var group = new RaftGroup(product) { HasWires = true };
+        await group.Found(3, cancellationToken);
+        var outcomes = scenarios.ToDictionary(static scenario => scenario, static _ => new List<Outcome>());
+        foreach (var scenario in Enumerable.Repeat(scenarios, rounds).SelectMany(static round => round))
+        {
+            outcomes[scenario].Add(await Measure(group, scenario, cancellationToken));
+            await Console.Error.WriteLineAsync($"{product}, {scenario.Name}: {outcomes[scenario][^1]}");
+        }
+
+        return outcomes;
+    }
+
+    private sealed record Outcome(TimeSpan Pause, int Failures, int ClosedWatches);
+}
