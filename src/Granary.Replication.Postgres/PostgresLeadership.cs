@@ -26,6 +26,7 @@ public sealed partial class PostgresLeadership : IDisposable
     private readonly CancellationTokenSource _lost = new();
     private readonly LeaderLease _lease;
     private readonly LeaderConfirmation _confirmation;
+    private readonly TermCheck _check;
     private readonly ManualResetEventSlim _stopping = new();
     private readonly ManualResetEventSlim _isBeatDue = new();
     private readonly Thread _thread;
@@ -45,7 +46,8 @@ public sealed partial class PostgresLeadership : IDisposable
         LeaderId = row.LeaderId;
         LastIndex = row.LastIndex;
         _lease = new LeaderLease(times.ElectionTimeout, clock, _lost.Token);
-        _confirmation = new LeaderConfirmation(AskDatabase, _lease, times, _lost.Token);
+        _check = new TermCheck(database, row, times.HeartbeatInterval);
+        _confirmation = new LeaderConfirmation(_check.Run, _lease, times, _lost.Token);
         _lease.Extend(sentAt);
         _acknowledged.Note();
         Log.Leads(logger, database.Location, Term, LastIndex);
@@ -168,6 +170,7 @@ public sealed partial class PostgresLeadership : IDisposable
             }
         }
 
+        _check.Dispose();
         _lost.Dispose();
         _stopping.Dispose();
         _isBeatDue.Dispose();
@@ -178,29 +181,6 @@ public sealed partial class PostgresLeadership : IDisposable
     {
         var sql = $"UPDATE {_database.Leadership} SET beats = beats + 1, shown_index = greatest(shown_index, $3) WHERE term = $1 AND leader_id = $2 AND {_database.HasMember(_database.Leadership)}";
         return session.Sql(sql, [Term, LeaderId, Interlocked.Read(ref _publishedIndex)]) with { IsFrequent = true };
-    }
-
-    // A plain SELECT would also succeed on a former primary whose standby has been promoted. The row lock makes this a transaction that a
-    // synchronous standby must acknowledge, but unlike a heartbeat it leaves no row version behind.
-    private async Task<bool> AskDatabase(CancellationToken cancellationToken)
-    {
-        var sql = $"SELECT 1 FROM {_database.Leadership} WHERE term = $1 AND leader_id = $2 AND NOT is_released FOR NO KEY UPDATE";
-        while (true)
-        {
-            try
-            {
-                return await _database.Attempt(session =>
-                {
-                    var select = session.Sql(sql, Term, LeaderId) with { IsFrequent = true };
-                    return session.Durably(select.TimeoutSeconds, () => select.Rows(static _ => true).Count > 0);
-                }).WaitAsync(cancellationToken);
-            }
-            catch (Exception exception) when (exception is EngineUnavailableException or EngineFailedException)
-            {
-                // The heartbeat reports the failure, and ends the term if it is permanent.
-                await Task.Delay(_times.HeartbeatInterval, cancellationToken);
-            }
-        }
     }
 
     private void Beat()

@@ -93,6 +93,9 @@ internal sealed record ServerOptions
     public IReadOnlyList<string> AdvertisedPeerUrls => InitialAdvertisePeerUrls
         ?? [.. ListenPeerUrls.Where(static url => url is { EndPoint: not null, IsWildcard: false }).Select(static url => url.Text)];
 
+    /// <summary>The clock for the timeouts of requests. It has no flag.</summary>
+    internal TimeProvider Time { get; init; } = TimeProvider.System;
+
     /// <summary>The maximum size of a write request, in bytes.</summary>
     public int MaxRequestBytes { get; init; } = 1536 << 10;
 
@@ -189,6 +192,7 @@ internal sealed record ServerOptions
         Name = Name,
         AdvertisedPeerUrls = AdvertisedPeerUrls,
         AdvertiseClientUrls = AdvertiseClientUrls,
+        Time = Time,
         WriteTimeout = Times.RequestTimeout,
         MaxRequestBytes = MaxRequestBytes,
         MaxTxnOps = MaxTxnOps,

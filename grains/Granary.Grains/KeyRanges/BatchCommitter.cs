@@ -25,7 +25,7 @@ internal sealed class BatchCommitter(long term, IReadOnlyList<RangeId> ranges, R
     private const int MaxConflicts = 100;
 
     // A batch is closed after this much evaluation, so that expensive writes delay neither their batch's responses nor a latch for long.
-    private static readonly long MaxEvaluationTicks = Stopwatch.Frequency / 50;
+    private readonly long _maxEvaluationTicks = options.Time.TimestampFrequency / 50;
 
     // 1 while the write that made a batch too large for the log is being sought.
     private int _maxWrites = int.MaxValue;
@@ -111,7 +111,7 @@ internal sealed class BatchCommitter(long term, IReadOnlyList<RangeId> ranges, R
     {
         for (var conflicts = 0; conflicts < MaxConflicts; conflicts++)
         {
-            var start = Stopwatch.GetTimestamp();
+            var start = options.Time.GetTimestamp();
             using var view = replica.View();
             if (!view.State.Ranges!.Contains(ranges))
             {
@@ -124,7 +124,7 @@ internal sealed class BatchCommitter(long term, IReadOnlyList<RangeId> ranges, R
             var max = conflicts < ConflictsBeforeSingles ? Math.Min(batch.Count, maxWrites) : 1;
             var count = 0;
             var evaluated = start;
-            while (count < max && evaluated - start < MaxEvaluationTicks
+            while (count < max && evaluated - start < _maxEvaluationTicks
                 && evaluation.ChangeCount < options.MaxBatchChanges && evaluation.SupersededBytes < options.MaxBatchBytes)
             {
                 var write = batch[count++];
@@ -146,7 +146,7 @@ internal sealed class BatchCommitter(long term, IReadOnlyList<RangeId> ranges, R
                 }
 
                 var before = evaluated;
-                evaluated = Stopwatch.GetTimestamp();
+                evaluated = options.Time.GetTimestamp();
                 Activity?.Record(write.Request, evaluated - before, evaluated);
             }
 
@@ -156,12 +156,12 @@ internal sealed class BatchCommitter(long term, IReadOnlyList<RangeId> ranges, R
             }
 
             metrics.BatchRequests.Record(batch.Count);
-            metrics.Evaluation.Record(Stopwatch.GetElapsedTime(start, evaluated).TotalSeconds);
+            metrics.Evaluation.Record(options.Time.GetElapsedTime(start, evaluated).TotalSeconds);
 
             // A request that changed nothing may have read what this batch is about to write, so all responses wait for the commit.
             if (evaluation.IsIdle || await Append(evaluation, view, sampled ?? []))
             {
-                metrics.Commit.Record(Stopwatch.GetElapsedTime(evaluated).TotalSeconds);
+                metrics.Commit.Record(options.Time.GetElapsedTime(evaluated).TotalSeconds);
                 var confirmed = Confirm(evaluation);
                 for (var i = 0; i < count; i++)
                 {

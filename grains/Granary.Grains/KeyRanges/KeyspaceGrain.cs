@@ -41,8 +41,8 @@ internal sealed class KeyspaceGrain(
 
     public async ValueTask<CompactionResponse> Compact(CompactionRequest request, Caller caller, CancellationToken cancellationToken)
     {
-        await log.ConfirmLeadership(cancellationToken);
         forwarded.RejectDuplicate();
+        await log.ConfirmLeadership(cancellationToken);
         var state = replica.State;
         EtcdException.ThrowIf(AccessRules.CheckAdmin(state.Auth, caller) ?? (state.HasAlarm(AlarmType.Corrupt) ? EtcdError.Corrupt : null));
 
@@ -67,14 +67,15 @@ internal sealed class KeyspaceGrain(
 
     public async ValueTask<long> SetAlarm(AlarmMember alarm, bool isUp, Caller caller)
     {
+        forwarded.RejectDuplicate();
         await log.Administer(new AlarmRecord(alarm.MemberID, alarm.Alarm, isUp), caller);
         return replica.State.AppliedIndex;
     }
 
     public async ValueTask<long> ChangeAuth(AuthRequest request, ByteString hash, Caller caller, CancellationToken cancellationToken)
     {
-        await log.ConfirmLeadership(cancellationToken);
         forwarded.RejectDuplicate();
+        await log.ConfirmLeadership(cancellationToken);
         var message = request.Message;
         await log.ChangeAuth(auth => AuthRules.Evaluate(auth, caller, message, hash), caller.Origin);
         return replica.State.AppliedIndex;
@@ -82,16 +83,16 @@ internal sealed class KeyspaceGrain(
 
     public async ValueTask<long> ChangeLimit(Limit limit, Caller caller, CancellationToken cancellationToken)
     {
-        await log.ConfirmLeadership(cancellationToken);
         forwarded.RejectDuplicate();
+        await log.ConfirmLeadership(cancellationToken);
         await log.Administer(new LimitRecord(limit), caller);
         return replica.State.AppliedIndex;
     }
 
     public async ValueTask<long> ChangeRanges(ByteString key, bool isSplit, bool isAutomatic, Caller caller, CancellationToken cancellationToken)
     {
-        await log.ConfirmLeadership(cancellationToken);
         forwarded.RejectDuplicate();
+        await log.ConfirmLeadership(cancellationToken);
         var change = new RangeChange(key, isSplit, isAutomatic);
         await using var latch = NewLatch();
         try
@@ -118,8 +119,8 @@ internal sealed class KeyspaceGrain(
 
     private async Task<IMessage?> Write(IMessage request, Caller caller, ResponseReservation? reservation, CancellationToken cancellationToken)
     {
-        await log.Admit(request, cancellationToken);
         forwarded.RejectDuplicate();
+        await log.Admit(request, cancellationToken);
         return await Writes.Execute(request, caller, reservation, cancellationToken);
     }
 

@@ -56,9 +56,9 @@ internal sealed class LocalRangeWriter(
         IMessage request, Caller caller, int sizeBytes, CancellationToken cancellationToken, Counter<long>? completed = null, ResponseReservation? reservation = null)
         where T : class, IMessage
     {
+        forwarded.RejectDuplicate();
         await log.Admit(request, cancellationToken);
         ReplacedVersions.Preload(replica, request);
-        forwarded.RejectDuplicate();
         using var write = new PendingWrite(request, caller, sizeBytes, _grainId, metrics, cancellationToken, reservation);
         metrics.ActiveCalls.Add(1);
         try

@@ -11,7 +11,10 @@ using Grpc.Core;
 
 namespace Granary.Api.Membership;
 
-/// <summary>The membership of a server with its own log. It cannot be removed, and it becomes a member of a Raft cluster when another member is added.</summary>
+/// <summary>
+/// The membership of a server with its own log. It cannot be removed, and it becomes a member of a Raft cluster when another member is
+/// added.
+/// </summary>
 /// <param name="growth">Null if the server has no data directory, and so cannot grow.</param>
 internal sealed class SoleMember(
     Replica replica, ICommitLog log, LocalMember member, IBoundPorts ports, ApiOptions options, IClusterGrowth? growth = null) : IMembers

@@ -9,7 +9,7 @@ using Granary.Storage.Replicas;
 namespace Granary.Api.Routing;
 
 /// <summary>Routes validated KV requests to the grains that serve them, and completes the response headers.</summary>
-internal sealed class Keyspace(GrainRouter router, LeaderCalls leaders, LocalMember member)
+internal sealed class Keyspace(GrainRouter router, LeaderCalls leaders, LocalMember member, CompactionWorker compaction)
 {
     /// <summary>A range request whose response is known to be small.</summary>
     public Task<RangeResponse> Range(RangeRequest request, Caller caller, CancellationToken cancellationToken) =>
@@ -87,12 +87,21 @@ internal sealed class Keyspace(GrainRouter router, LeaderCalls leaders, LocalMem
 
     public async Task<CompactionResponse> Compact(CompactionRequest request, Caller caller, CancellationToken cancellationToken)
     {
+        var isRebuilt = false;
         var (response, leader) = await leaders.Once(
             caller,
             (leader, caller) => router.Keyspace(leader).Compact(request, caller, cancellationToken),
-            static applied => new CompactionResponse { Header = applied.NewHeader() },
+            applied =>
+            {
+                isRebuilt = true;
+                return new CompactionResponse { Header = applied.NewHeader() };
+            },
             cancellationToken);
-        if (!leader.IsOwn)
+        if (isRebuilt && request.Physical)
+        {
+            await compaction.Finished(cancellationToken);
+        }
+        else if (!leader.IsOwn)
         {
             // A compaction has no revision of its own to wait for, so use the read barrier.
             await leaders.ConfirmLeadership(cancellationToken);

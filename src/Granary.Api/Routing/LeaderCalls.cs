@@ -66,9 +66,10 @@ internal sealed class LeaderCalls(
     public async ValueTask<(T Response, Leader Leader)> Once<T>(
         Caller caller, Func<Leader, Caller, ValueTask<T>> write, Func<AppliedWrite, T> rebuild, CancellationToken cancellationToken)
     {
-        for (long? failedAt = null; ;)
+        for ((long Term, long At) failed = default; ;)
         {
             var leader = await leadership.WaitForLeader(cancellationToken);
+            var sentAt = options.Time.GetTimestamp();
             var origin = leadership.LogsOrigins ? replica.InFlight.Begin(leader.Term) : null;
             try
             {
@@ -79,14 +80,15 @@ internal sealed class LeaderCalls(
             }
             catch (EtcdException exception) when (origin is not null && MayBeLeaderChange(exception, leader))
             {
-                failedAt ??= options.Time.GetTimestamp();
-                if (await FindInLog(leader, origin, failedAt.Value, cancellationToken) is { } applied)
+                // Retries within a term share one timeout. A call that has used it up gets only the time for an election.
+                var timeout = IsInTime(sentAt) ? _timeout - SinceFirstFailure() : _timeout / 4;
+                if (await FindInLog(leader, origin, timeout, cancellationToken) is { } applied)
                 {
                     return (Rebuild(rebuild, applied), leader);
                 }
             }
             catch (EtcdException exception) when (exception.Error == EtcdError.LeaderChanged && leader.IsOwn
-                && IsInTime(failedAt ??= options.Time.GetTimestamp()))
+                && SinceFirstFailure() < _timeout)
             {
                 // Only a local rejection is certain. Another member's may be that of a copy which Orleans resent.
                 await Pause(leader, cancellationToken);
@@ -97,6 +99,12 @@ internal sealed class LeaderCalls(
                 {
                     replica.InFlight.End(origin);
                 }
+            }
+
+            TimeSpan SinceFirstFailure()
+            {
+                failed = failed.Term == leader.Term ? failed : (leader.Term, options.Time.GetTimestamp());
+                return options.Time.GetElapsedTime(failed.At);
             }
         }
     }
@@ -139,9 +147,10 @@ internal sealed class LeaderCalls(
     }
 
     // Returns null if the write must be sent again: its term has ended without it, or its leader has fenced it before it was appended.
-    private async Task<AppliedWrite?> FindInLog(Leader sentTo, WriteOrigin origin, long failedAt, CancellationToken cancellationToken)
+    private async Task<AppliedWrite?> FindInLog(Leader sentTo, WriteOrigin origin, TimeSpan timeout, CancellationToken cancellationToken)
     {
         using var span = GrainTrace.StartWait("wait for outcome");
+        var start = options.Time.GetTimestamp();
         for (Task<long>? fence = null; ;)
         {
             var leader = leadership.Leader;
@@ -154,7 +163,7 @@ internal sealed class LeaderCalls(
                     return null;
                 case WriteOutcome.Pending when isFenced:
                     return null;
-                case WriteOutcome.Pending when IsInTime(failedAt):
+                case WriteOutcome.Pending when options.Time.GetElapsedTime(start) < timeout:
                     break;
                 default:
                     throw new EtcdException(EtcdError.Timeout, outcomeUnknown: true);
@@ -213,6 +222,10 @@ internal sealed class LeaderCalls(
             catch (TimeoutException) when (!task.IsCompleted && ReferenceEquals(leadership.Leader, leader) && leadership.IsLeaderAlive)
             {
                 // A slow call may continue for as long as its leader remains the leader.
+            }
+            catch (TimeoutException)
+            {
+                throw new EtcdException(EtcdError.Timeout, outcomeUnknown: true);
             }
             catch (OperationCanceledException) when (!task.IsCanceled && over.IsCancellationRequested)
             {

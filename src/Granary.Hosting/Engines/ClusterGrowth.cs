@@ -96,6 +96,9 @@ internal sealed partial class ClusterGrowth(
         try
         {
             var (replica, siloCluster) = (disk.Replica!, _host.GetRequiredService<ILocalSiloDetails>().ClusterId);
+
+            // Most of the flush happens here, while writes continue.
+            replica.Flush();
             log.CloseOwn();
             EtcdException.ThrowIf(log.Failure is null ? null : EtcdError.Stopped);
             replica.Flush();
@@ -108,6 +111,11 @@ internal sealed partial class ClusterGrowth(
             raft.AddMemberServices(services, peer);
             await raft.AddStorage(services, storage, stopping);
             var member = await _host.GetRequiredService<MemberServices>().Start(services, stopping);
+
+            foreach (var service in member.GetServices<IHostedService>().OfType<BackgroundService>())
+            {
+                _ = ReportFailure(service);
+            }
 
             _members = member.GetRequiredService<IMembers>();
             log.ContinueAs(storage.Log);
@@ -133,5 +141,14 @@ internal sealed partial class ClusterGrowth(
     {
         await Task.WhenAny(raft.Failed, storage.Log.Failed);
         _failed.TrySetResult(storage.Log.Failure ?? await raft.Failed);
+    }
+
+    private async Task ReportFailure(BackgroundService service)
+    {
+        await service.ExecuteTask!.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        if (service.ExecuteTask.Exception is { } failure)
+        {
+            _failed.TrySetResult($"{service.GetType().Name} has failed: {failure.GetBaseException().Message}");
+        }
     }
 }

@@ -21,7 +21,7 @@ public sealed class RaftTerm
     {
         (_cluster, _log, _options, Number, Lost) = (cluster, log, options, number, lost);
         _lease = new LeaderLease(options.Times.ElectionTimeout, options.Clock, lost);
-        _confirmation = new LeaderConfirmation(new QuorumCheck(log, options, number, cluster.NewLink).Run, _lease, options.Times, lost);
+        _confirmation = new LeaderConfirmation(new QuorumCheck(log, options, number, cluster.NewPingLink).Run, _lease, options.Times, lost);
         Ended = Task.Run(RenewLease, CancellationToken.None);
     }
 

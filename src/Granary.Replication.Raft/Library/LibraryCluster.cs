@@ -171,6 +171,9 @@ internal sealed class LibraryCluster : RaftCluster<Peer>
 
     public PeerLink NewLink(ulong member) => new(_transport, _options.MemberId, member, _options.Times, Progress);
 
+    /// <summary>A link that does not count as progress, because a member with a stalled disk also responds to pings.</summary>
+    public PeerLink NewPingLink(ulong member) => new(_transport, _options.MemberId, member, _options.Times, new MemberProgress());
+
     public RaftRequest.PreVote NewPreVote(long lastIndex, long lastTerm)
     {
         var committed = _log.LastCommitted;

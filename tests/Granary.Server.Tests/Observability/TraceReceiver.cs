@@ -58,10 +58,11 @@ internal sealed class TraceReceiver : TraceService.TraceServiceBase, IAsyncDispo
     }
 
     /// <summary>Starts a server that exports to this receiver, and activates its range's grain, so that no later trace has that call.</summary>
-    public async Task<InProcessServer> StartServer(int samplesPerMillion = 0, bool includesKeys = false)
+    public async Task<InProcessServer> StartServer(int samplesPerMillion = 0, bool includesKeys = false, TimeProvider? time = null)
     {
+        var tracing = new TracingOptions(Address, "granary", "", samplesPerMillion) { IncludesKeys = includesKeys };
         var server = await InProcessServer.Start(
-            Stop, options => options with { Tracing = new TracingOptions(Address, "granary", "", samplesPerMillion) { IncludesKeys = includesKeys }, BcryptCost = 4 });
+            Stop, options => options with { Tracing = tracing, BcryptCost = 4, Time = time ?? options.Time });
         await server.Writer().Wake();
         return server;
     }

@@ -5,6 +5,7 @@ using Granary.Protos;
 using Granary.Protos.Concurrency;
 using Granary.TestSupport;
 using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Time.Testing;
 using static Granary.Server.Tests.Observability.TraceReceiver;
 
 namespace Granary.Server.Tests.Observability;
@@ -72,8 +73,9 @@ public sealed class TraceTests
     [Fact]
     public async Task A_commit_links_to_the_requests_of_its_batch()
     {
+        // On a running clock, a slow first evaluation would close the batch.
         await using var receiver = await Start();
-        await using var server = await receiver.StartServer();
+        await using var server = await receiver.StartServer(time: new FakeTimeProvider());
         var latch = server.Latches.Open(TimeSpan.FromMinutes(5));
         using var counters = new Counters(server);
         await server.Writer().Latch(latch, Stop);
