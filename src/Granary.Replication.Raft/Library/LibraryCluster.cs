@@ -25,6 +25,7 @@ internal sealed class LibraryCluster : RaftCluster<Peer>
     private readonly SemaphoreSlim _voterChange = new(1);
     private readonly Signal _votersApplied = new();
     private volatile VoterSet? _appliedVoters;
+    private long _rejectedTerm;
     private Task _background = Task.CompletedTask;
 
     [SetsRequiredMembers]
@@ -33,7 +34,6 @@ internal sealed class LibraryCluster : RaftCluster<Peer>
     {
         AuditTrail = state;
         (_state, _log, _options, _transport, _promise, _logger) = (state, log, options, transport, promise, logger);
-        LeaderChanged += (cluster, leader) => _ = CommitFirstEntry(leader);
     }
 
     public Safeguards Safeguards => _log.Safeguards;
@@ -169,6 +169,15 @@ internal sealed class LibraryCluster : RaftCluster<Peer>
         }
     }
 
+    /// <summary>Called when a follower rejects this leader's entries.</summary>
+    public void OnRejected(long term)
+    {
+        if (Interlocked.Exchange(ref _rejectedTerm, term) != term)
+        {
+            _ = CommitFirstEntry();
+        }
+    }
+
     public PeerLink NewLink(ulong member) => new(_transport, _options.MemberId, member, _options.Times, Progress);
 
     /// <summary>A link that does not count as progress, because a member with a stalled disk also responds to pings.</summary>
@@ -247,11 +256,11 @@ internal sealed class LibraryCluster : RaftCluster<Peer>
     private Peer NewPeer(ulong member) => new(this, _log, member, _options, member == _options.MemberId ? null : NewLink(member));
 
     // A new leader's first round only finds the end of each follower's log, and the library waits a heartbeat interval before the next.
-    private async Task CommitFirstEntry(Peer? leader)
+    private async Task CommitFirstEntry()
     {
         try
         {
-            for (var round = 0; round < 4 && leader is { IsRemote: false } && LeadershipToken.IsCancellationRequested; round++)
+            for (var round = 0; round < 4 && LeadershipToken.IsCancellationRequested; round++)
             {
                 await ForceReplicationAsync(LifecycleToken);
             }

@@ -74,6 +74,11 @@ internal sealed class Peer(LibraryCluster cluster, RaftLog log, ulong memberId, 
     {
         var batch = (LibraryBatch)(object)entries;
         var response = await Replicate(new RaftRequest.Append(options.MemberId, term, prevLogIndex, prevLogTerm, batch.Entries, commitIndex), batch.IsPartial, token);
+        if (!response.IsAccepted)
+        {
+            cluster.OnRejected(term);
+        }
+
         var lastTerm = batch.Entries.Count > 0 ? batch.Entries[^1].Term : prevLogTerm;
         return new() { Term = response.Term, Value = new() { Result = ResultOf(response, lastTerm == term, batch.IsPartial), LastIndex = response.LastPossibleMatch } };
     }
