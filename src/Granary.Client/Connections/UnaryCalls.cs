@@ -1,3 +1,4 @@
+using System.Diagnostics.CodeAnalysis;
 using System.Globalization;
 using Google.Protobuf;
 using Grpc.Core;
@@ -22,7 +23,7 @@ internal sealed class UnaryCalls(CallInvoker invoker, TimeSpan connectTimeout) :
         where TRequest : IMessage
         where TResponse : class, IMessage<TResponse>
     {
-        ObjectDisposedException.ThrowIf(_isDisposed, this);
+        ThrowIfDisposed();
         if (timeout <= TimeSpan.Zero)
         {
             throw NotSent("The deadline expired before the request was sent.");
@@ -48,7 +49,7 @@ internal sealed class UnaryCalls(CallInvoker invoker, TimeSpan connectTimeout) :
         }
         catch (RpcException exception) when (!cancellationToken.IsCancellationRequested)
         {
-            ObjectDisposedException.ThrowIf(_isDisposed, this);
+            ThrowIfDisposed();
             throw exception.Status switch
             {
                 { StatusCode: StatusCode.Cancelled or StatusCode.DeadlineExceeded } when outgoing.TryAbandon() => NotSent(ConnectTimedOut),
@@ -74,4 +75,13 @@ internal sealed class UnaryCalls(CallInvoker invoker, TimeSpan connectTimeout) :
     private static RpcException NotSent(string reason) => Failure(StatusCode.Unavailable, reason, new HttpRequestException(HttpRequestError.ConnectionError));
 
     private static RpcException Failure(StatusCode code, string detail, Exception? cause = null) => new(new Status(code, detail, cause));
+
+    [SuppressMessage("Maintainability", "CA1513", Justification = "The exception names the client, which is above this layer.")]
+    private void ThrowIfDisposed()
+    {
+        if (_isDisposed)
+        {
+            throw new ObjectDisposedException("Granary.Client.GranaryClient");
+        }
+    }
 }
