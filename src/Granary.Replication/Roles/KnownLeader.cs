@@ -6,8 +6,8 @@ namespace Granary.Replication.Roles;
 /// </summary>
 public sealed class KnownLeader : IDisposable
 {
+    private readonly Signal _changed = new();
     private volatile Leader _leader = new(0, 0, 0, "", IsOwn: false, CancellationToken.None);
-    private volatile TaskCompletionSource _changed = NewChange();
     private CancellationTokenSource? _over;
 
     /// <summary>The current or most recent leader.</summary>
@@ -17,7 +17,7 @@ public sealed class KnownLeader : IDisposable
     public LastTime LastHeartbeat { get; } = new();
 
     /// <summary>Completes at the next change. A caller that reads this before it reads the leader misses no change.</summary>
-    public Task NextChange => _changed.Task;
+    public Task NextChange => _changed.Next;
 
     /// <summary>Waits until the given leader is replaced, or anything else about it changes.</summary>
     public async Task Changed(Leader seen, CancellationToken cancellationToken)
@@ -53,14 +53,7 @@ public sealed class KnownLeader : IDisposable
     }
 
     /// <summary>Wakes the waiters, so that they check again.</summary>
-    public void NotifyChanged()
-    {
-        var changed = _changed;
-        _changed = NewChange();
-        changed.TrySetResult();
-    }
+    public void NotifyChanged() => _changed.Notify();
 
     public void Dispose() => _over?.Dispose();
-
-    private static TaskCompletionSource NewChange() => new(TaskCreationOptions.RunContinuationsAsynchronously);
 }

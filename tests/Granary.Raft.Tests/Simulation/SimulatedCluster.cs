@@ -1,7 +1,7 @@
-using System.Diagnostics;
 using Granary.Mvcc.Errors;
 using Granary.Replication.Engines;
 using Granary.Replication.Raft.Storage;
+using Granary.TestSupport;
 
 namespace Granary.Raft.Tests.Simulation;
 
@@ -11,8 +11,6 @@ namespace Granary.Raft.Tests.Simulation;
 /// </summary>
 internal sealed class SimulatedCluster : IAsyncDisposable
 {
-    private static readonly TimeSpan Generous = TimeSpan.FromSeconds(60);
-
     private readonly VoterSet _founders;
     private long _proposals;
     private int _snapshots;
@@ -153,15 +151,13 @@ internal sealed class SimulatedCluster : IAsyncDisposable
 
     public async Task Until(string condition, Func<Task<bool>> holds)
     {
-        var start = Stopwatch.GetTimestamp();
-        while (!await holds().WaitAsync(Generous))
+        try
         {
-            if (Stopwatch.GetElapsedTime(start) > Generous)
-            {
-                Assert.Fail($"Timed out waiting until {condition}.\n{this}");
-            }
-
-            await Task.Delay(5);
+            await Eventually.Holds(condition, () => holds().WaitAsync(Generous), Generous, CancellationToken.None);
+        }
+        catch (TimeoutException)
+        {
+            Assert.Fail($"Timed out waiting until {condition}.\n{this}");
         }
     }
 

@@ -1,3 +1,4 @@
+using Granary.Mvcc;
 using Granary.Mvcc.Auth;
 using Granary.Mvcc.Evaluation;
 
@@ -15,7 +16,7 @@ namespace Granary.Storage.Replicas;
 /// </remarks>
 public sealed class WritesInFlight(Func<ReplicaView> view)
 {
-    private readonly ulong _process = (ulong)Random.Shared.NextInt64(1, long.MaxValue);
+    private readonly ulong _process = RandomId.New();
     private readonly Lock _gate = new();
     private readonly Dictionary<long, Entry> _writes = [];
     private long _sequence;
