@@ -35,7 +35,7 @@ public sealed class ImplicitSubscriptionTests(BothServers servers)
         }
 
         var second = (await client.DeleteAsync(KeyRange.Prefix(Key("/")), cancellationToken: Stop)).Revision;
-        await Eventually.Holds("all is told", async () => (await Notes(silo)).Count >= 3, Extended, Stop);
+        await Eventually.Holds("all changes arrive", async () => (await Notes(silo)).Count >= 3, Extended, Stop);
         Assert.Equal([$"{first} {Key()}", $"{first} {Key("/a")} was 0", $"{second} -{Key("/a")} was 1"], (await Notes(silo)).OrderBy(static note => note.Length));
         Assert.Equal([$"{first} {Key("0/a")}"], await Notes(silo, _name + "0"));
         Assert.True(before.Revision < first);
@@ -74,7 +74,7 @@ public sealed class ImplicitSubscriptionTests(BothServers servers)
         }
 
         var last = silos.Peek();
-        await Eventually.Holds("all is told", async () => (await Notes(last)).Contains(expected[^1]), Extended, Stop);
+        await Eventually.Holds("all changes arrive", async () => (await Notes(last)).Contains(expected[^1]), Extended, Stop);
         Assert.Equal(expected, (await Notes(last)).Distinct());
         while (silos.TryPop(out var silo))
         {
@@ -113,10 +113,10 @@ public sealed class ImplicitSubscriptionTests(BothServers servers)
         expected.Add($"{now} now {Key("/a")}");
         await client.CompactAsync(now, cancellationToken: Stop);
         using var later = await Silo(server);
-        await Eventually.Holds("it is told", async () => (await Notes(later)).Count >= expected.Count, Extended, Stop);
+        await Eventually.Holds("the changes arrive", async () => (await Notes(later)).Count >= expected.Count, Extended, Stop);
         Assert.Equal(expected, await Notes(later));
         var next = (await client.PutAsync(Key("/a"), "3", cancellationToken: Stop)).Revision;
-        await Eventually.Holds("it goes on", async () => (await Notes(later))[^1] == $"{next} {Key("/a")} was 2", Extended, Stop);
+        await Eventually.Holds("it resumes", async () => (await Notes(later))[^1] == $"{next} {Key("/a")} was 2", Extended, Stop);
         await later.StopAsync(Stop);
     }
 

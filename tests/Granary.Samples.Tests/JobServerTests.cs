@@ -15,7 +15,7 @@ public sealed class JobServerTests : SampleTest
         try
         {
             await using var client = new GranaryClient(address);
-            await Eventually.Holds("grains are told from now on", () => AreToldFromNowOn(client), Extended, Stop);
+            await Eventually.Holds("the subscription has started", () => IsSubscribed(client), Extended, Stop);
 
             // Another writer is active when the server is killed.
             var killed = 0;
@@ -86,7 +86,7 @@ public sealed class JobServerTests : SampleTest
             var options = new GranaryClientOptions();
             addresses.ForEach(options.Endpoints.Add);
             await using var client = new GranaryClient(options);
-            await Eventually.Holds("grains are told from now on", () => AreToldFromNowOn(client), Extended, Stop);
+            await Eventually.Holds("the subscription has started", () => IsSubscribed(client), Extended, Stop);
             for (var i = 0; i < 30; i++)
             {
                 await Takes(client, $"{i}");
@@ -118,7 +118,7 @@ public sealed class JobServerTests : SampleTest
         await using var server = Sample.Run(
             "JobServer", address, "--engine=memory", $"--listen-client-urls={address}", $"--advertise-client-urls={address}", $"--listen-orleans-url=http://{gateway}");
         await using var client = new GranaryClient(address);
-        await Eventually.Holds("the subscription has started", () => AreToldFromNowOn(client), Extended, Stop);
+        await Eventually.Holds("the subscription has started", () => IsSubscribed(client), Extended, Stop);
 
         await using var sample = Sample.Run("OrleansClient", address, "--gateway", gateway, "--text", "good morning");
         await Eventually.Holds(
@@ -127,7 +127,7 @@ public sealed class JobServerTests : SampleTest
     }
 
     // Whether the subscription has stored its first checkpoint.
-    private static Task<bool> AreToldFromNowOn(GranaryClient client) => IsAnswered(async () =>
+    private static Task<bool> IsSubscribed(GranaryClient client) => IsAnswered(async () =>
     {
         var noted = await client.RangeAsync(KeyRange.Prefix("orleans/"), new RangeOptions { KeysOnly = true }, Stop);
         return noted.KeyValues.Any(static pair => pair.Key.ToString().Contains("/subscriptions/", StringComparison.Ordinal));

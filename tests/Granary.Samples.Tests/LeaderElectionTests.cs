@@ -35,7 +35,7 @@ public sealed class LeaderElectionTests : SampleTest
                 Extended,
                 Stop);
             var before = Revisions(leader).Count;
-            await Eventually.Holds("the first goes on", () => Task.FromResult(Revisions(leader).Count > before + 1), Extended, Stop);
+            await Eventually.Holds("the first continues", () => Task.FromResult(Revisions(leader).Count > before + 1), Extended, Stop);
             Assert.Empty(Revisions(candidate));
         }
     }

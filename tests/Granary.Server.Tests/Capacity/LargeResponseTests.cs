@@ -116,7 +116,7 @@ public sealed class LargeResponseTests
                 Assert.Equal(StatusCode.DeadlineExceeded, (await Assert.ThrowsAsync<RpcException>(() => write)).StatusCode);
             }
 
-            await Eventually.Holds("nobody waits", async () => await Metric(server, "granary_answers_waiting") == 0, Extended, Stop);
+            await Eventually.Holds("no call waits", async () => await Metric(server, "granary_answers_waiting") == 0, Extended, Stop);
             Assert.Equal(0, (await kv.RangeAsync(new RangeRequest { Key = written.Key }, cancellationToken: Stop)).Count);
             Assert.Equal(Values, (await kv.RangeAsync(new RangeRequest { Key = Key(0), RangeEnd = ByteString.CopyFromUtf8("l"), CountOnly = true }, cancellationToken: Stop)).Count);
         }
@@ -140,7 +140,7 @@ public sealed class LargeResponseTests
             var late = await Assert.ThrowsAsync<RpcException>(
                 async () => await kv.RangeAsync(Everything, deadline: DateTime.UtcNow.AddMilliseconds(300), cancellationToken: Stop));
             Assert.Equal(StatusCode.DeadlineExceeded, late.StatusCode);
-            await Eventually.Holds("nobody waits", async () => await Metric(server, "granary_answers_waiting") == 0, Extended, Stop);
+            await Eventually.Holds("no call waits", async () => await Metric(server, "granary_answers_waiting") == 0, Extended, Stop);
             Assert.Equal(1, (await kv.RangeAsync(new RangeRequest { Key = Key(0) }, cancellationToken: Stop)).Count);
         }
 
