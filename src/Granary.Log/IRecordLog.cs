@@ -15,6 +15,11 @@ public interface IRecordLog : IDisposable
     bool IsLeading => true;
 
     /// <summary>
+    /// How long after <see cref="BeginFlush"/> the next flush should start; null if flushes should not overlap. Any thread may ask.
+    /// </summary>
+    TimeSpan? PipelineInterval => null;
+
+    /// <summary>
     /// Confirms leadership: returns once it is certain that only this process appended until after the call started. A subsequent read of its
     /// own state is then at least as recent as any response sent before the call.
     /// </summary>
@@ -37,7 +42,14 @@ public interface IRecordLog : IDisposable
     /// appended.</exception>
     void Flush();
 
-    /// <summary>Reports that the flushed records are visible in this process, so that other members may publish them too.</summary>
+    /// <summary>Starts a <see cref="Flush"/>. Further records may be appended and flushed before it completes.</summary>
+    Task BeginFlush()
+    {
+        Flush();
+        return Task.CompletedTask;
+    }
+
+    /// <summary>Reports that the records of one more flush are visible in this process, so that other members may publish them.</summary>
     void MarkPublished()
     {
     }

@@ -20,6 +20,10 @@ public sealed class RaftNemesisTests
 
     [Fact]
     [Trait(Tier.Name, Tier.Full)]
+    public Task The_guarantees_hold_with_distant_members() => NemesisRun.Check(Three with { IsDistant = true, Overlap = 2 });
+
+    [Fact]
+    [Trait(Tier.Name, Tier.Full)]
     public Task The_guarantees_hold_with_a_witness() => NemesisRun.Check(Three with { HasWitness = true, Overlap = 2, HasMachines = true });
 
     [Fact]

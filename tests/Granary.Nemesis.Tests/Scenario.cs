@@ -30,6 +30,9 @@ internal sealed record Scenario(ClusterEngine Engine, int Members = 3)
     /// <summary>Whether each member has its own clocks, and a disk that can lose power instead of one that can be filled.</summary>
     public bool HasMachines { get; init; }
 
+    /// <summary>Whether the members are so far apart that the leader pipelines its writes.</summary>
+    public bool IsDistant { get; init; }
+
     /// <summary>The number of members that must be available.</summary>
     public int Quorum => Engine == ClusterEngine.Raft ? (Members / 2) + 1 : 1;
 

@@ -12,6 +12,7 @@ internal sealed class Testbed(Scenario scenario) : IAsyncDisposable
     private const string RaftLogBytes = "--raft-log-bytes=200000";
 
     private readonly Dictionary<Server, (MachineClock Clock, VolatileDisk Disk)> _machines = [];
+    private readonly DelayLine? _delay = scenario.IsDistant ? new(TimeSpan.FromMilliseconds(5)) : null;
     private MemberGroup? _group;
 
     public MemberGroup Group => _group ?? throw new InvalidOperationException("The testbed has not started.");
@@ -32,7 +33,7 @@ internal sealed class Testbed(Scenario scenario) : IAsyncDisposable
         {
             var raft = new RaftGroup(Product.Granary, RaftLogBytes, CheapLogins) { HasWires = true, DiskMebibytes = diskMebibytes };
             _group = raft;
-            raft.Prepare(scenario.Members);
+            raft.Prepare(scenario.Members).ToList().ForEach(server => raft.PeerWireOf(server).Delay = _delay);
         }
         else
         {
@@ -68,6 +69,7 @@ internal sealed class Testbed(Scenario scenario) : IAsyncDisposable
 
     public async ValueTask DisposeAsync()
     {
+        using var delay = _delay;
         await using var group = _group;
         foreach (var (clock, disk) in _machines.Values)
         {

@@ -235,7 +235,7 @@ public sealed class TcpProxy : IAsyncDisposable
                     return;
                 }
 
-                if (Delay is { } delay)
+                if (Delay is { } delay && _wire != Wire.Silent && !link.IsSilent)
                 {
                     delay.Send(to, buffer.AsSpan(0, count));
                     continue;

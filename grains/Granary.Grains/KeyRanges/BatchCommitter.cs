@@ -14,9 +14,9 @@ namespace Granary.Grains.KeyRanges;
 /// range's grain, or the holder of their latch.
 /// </summary>
 /// <remarks>
-/// The grain awaits each commit before it starts the next, so a batch is evaluated on a state that contains all earlier writes of its
-/// ranges. Other ranges may still invalidate it; the log then reports a conflict, and the batch is re-evaluated. No caller gets a result
-/// from an evaluation that conflicted. A write that does not belong to the ranges fails with a <see cref="RangeMovedException"/>.
+/// The grain awaits each commit before it starts another with the same keys, so a batch is evaluated on a state that contains all earlier
+/// writes of its keys. Other batches may still invalidate it; the log then reports a conflict, and the batch is re-evaluated. No caller
+/// gets a result from an evaluation that conflicted. A write outside the ranges fails with a <see cref="RangeMovedException"/>.
 /// </remarks>
 internal sealed class BatchCommitter(long term, IReadOnlyList<RangeId> ranges, Replica replica, ICommitLog log, KeyRangeOptions options, KeyRangeMetrics metrics)
 {
@@ -66,6 +66,25 @@ internal sealed class BatchCommitter(long term, IReadOnlyList<RangeId> ranges, R
         _maxWrites = writes.Count == 0 ? int.MaxValue : _maxWrites;
     }
 
+    /// <summary>Makes one attempt to commit writes from the start of the list. Several such calls may be in progress.</summary>
+    /// <returns>The number of writes that were committed or failed; 0 if they need <see cref="CommitNext"/>.</returns>
+    public async Task<int> CommitOnce(List<PendingWrite> writes)
+    {
+        try
+        {
+            return await CommitPrefix(writes, writes.Count, evaluatesLarge: false, retries: false);
+        }
+        catch (EtcdException exception) when (exception.Error == EtcdError.RequestTooLarge)
+        {
+            return 0;
+        }
+        catch (Exception exception)
+        {
+            writes.ForEach(write => write.Fail(exception));
+            return writes.Count;
+        }
+    }
+
     /// <summary>
     /// Commits or fails a large deletion that was evaluated in the background. After its last optimistic attempt it is re-evaluated here, which blocks the ranges.
     /// </summary>
@@ -107,7 +126,7 @@ internal sealed class BatchCommitter(long term, IReadOnlyList<RangeId> ranges, R
     }
 
     /// <summary>Evaluates and commits writes from the start of the list. Returns the number of writes processed.</summary>
-    private async Task<int> CommitPrefix(List<PendingWrite> batch, int maxWrites, bool evaluatesLarge)
+    private async Task<int> CommitPrefix(List<PendingWrite> batch, int maxWrites, bool evaluatesLarge, bool retries = true)
     {
         for (var conflicts = 0; conflicts < MaxConflicts; conflicts++)
         {
@@ -176,6 +195,10 @@ internal sealed class BatchCommitter(long term, IReadOnlyList<RangeId> ranges, R
             }
 
             metrics.Conflicts.Add(1);
+            if (!retries)
+            {
+                return 0;
+            }
         }
 
         throw new EtcdException(EtcdError.Timeout);

@@ -15,8 +15,9 @@ namespace Granary.Grains.KeyRanges;
 /// batches of queued writes.
 /// </summary>
 /// <remarks>
-/// The grain is reentrant, but only its pump commits, and at most one pump runs. So one batch is in flight at a time, and a latch is
-/// granted only when none is. Every write, local or forwarded, reaches the pump through the queue of the <see cref="LocalRangeWriter"/>.
+/// The grain is reentrant, but only its pump commits, and at most one pump runs. One batch is in flight at a time, unless the log is
+/// pipelined (<see cref="BatchPipeline"/>). A latch is granted only when none is.
+/// Every write, local or forwarded, reaches the pump through the queue of the <see cref="LocalRangeWriter"/>.
 /// The range's bounds never change. A split or a merge latches it and retires it; the grain then passes its writes on, and deactivates.
 /// </remarks>
 [Reentrant, LeaderPlacement, GrainDirectory(HomeDirectory.OfTerms)]
@@ -37,6 +38,8 @@ internal sealed class KeyRangeGrain : Grain, IKeyRangeGrain
     private readonly LatchQueue _latches;
     private readonly BulkDeletionQueue _large;
     private readonly BatchCommitter _committer;
+    private readonly BatchPipeline _pipeline;
+    private readonly ICommitLog _log;
     private readonly List<PendingWrite> _batch = [];
     private Task _pump = Task.CompletedTask;
     private bool _isDeactivating;
@@ -50,6 +53,7 @@ internal sealed class KeyRangeGrain : Grain, IKeyRangeGrain
     {
         _key = context.GrainId.Key.ToString()!;
         _replica = replica;
+        _log = log;
         _writers = writers;
         _writer = writers.Own(_key);
         _latches = new LatchQueue(latches, options.LatchCheckInterval);
@@ -60,6 +64,7 @@ internal sealed class KeyRangeGrain : Grain, IKeyRangeGrain
             OnCommitted = _large.CheckOverlap,
             Activity = _writer.Activity,
         };
+        _pipeline = new BatchPipeline(_batch, _committer, options.MaxBatchBytes, PumpIfIdle);
     }
 
     public override async Task OnDeactivateAsync(DeactivationReason reason, CancellationToken cancellationToken)
@@ -77,6 +82,7 @@ internal sealed class KeyRangeGrain : Grain, IKeyRangeGrain
         try
         {
             // Let work in progress finish. A finished evaluation restarts the pump, but the pump starts no new evaluation.
+            await _pipeline.Drain();
             await _large.Evaluations;
             await _pump;
         }
@@ -199,6 +205,11 @@ internal sealed class KeyRangeGrain : Grain, IKeyRangeGrain
     {
         while (true)
         {
+            if (!_latches.IsEmpty || _large.HasEvaluated)
+            {
+                await _pipeline.Drain();
+            }
+
             if (!_latches.IsEmpty)
             {
                 await _latches.GrantNext();
@@ -216,7 +227,7 @@ internal sealed class KeyRangeGrain : Grain, IKeyRangeGrain
                 }
             }
 
-            if (_batch.Count == 0 && !_isDeactivating)
+            if (_pipeline.HasCapacity && !_isDeactivating)
             {
                 _writer.Queue.TakeBatch(_batch);
             }
@@ -225,9 +236,17 @@ internal sealed class KeyRangeGrain : Grain, IKeyRangeGrain
             {
                 // The grain receives no calls while it has work, and must not be collected as idle.
                 DelayDeactivation(MaxBatchDuration);
-                await _committer.CommitNext(_batch);
+                if (!_log.IsPipelined || _isDeactivating || !_pipeline.TryStart())
+                {
+                    await _pipeline.Drain();
+                    await _committer.CommitNext(_batch);
+                    continue;
+                }
             }
-            else if (!_large.HasEvaluated && (_isDeactivating || (_latches.IsEmpty && _writer.Queue.TryMarkIdle())))
+
+            // A pipeline without capacity has a batch in flight, whose completion restarts the pump.
+            if (!_large.HasEvaluated
+                && (_isDeactivating || (_latches.IsEmpty && (!_pipeline.HasCapacity || _writer.Queue.TryMarkIdle()))))
             {
                 return;
             }

@@ -62,13 +62,13 @@ internal sealed class WriteQueue(int maxRequests, long maxBytes, int maxBatchByt
     /// <summary>Takes the next batch in order, and drops canceled writes. The size limit never excludes the first write.</summary>
     public void TakeBatch(List<PendingWrite> batch)
     {
-        var bytes = 0;
+        var (bytes, before) = (0, batch.Count);
         var (taken, dropped) = (0, 0);
         lock (_gate)
         {
             var isTurnOfLarge = _large.Writes.Count > 0 && (_lastTaken != _large || _small.Writes.Count == 0);
             var lane = _lastTaken = isTurnOfLarge ? _large : _small;
-            while (lane.Writes.TryPeek(out var next) && (batch.Count == 0 || bytes + next.SizeBytes <= maxBatchBytes))
+            while (lane.Writes.TryPeek(out var next) && (batch.Count == before || bytes + next.SizeBytes <= maxBatchBytes))
             {
                 lane.Writes.Dequeue();
                 taken++;

@@ -14,7 +14,7 @@ internal static class CompareEvaluation
     /// <param name="view">The state before the txn.</param>
     /// <param name="onRevisionRead">Called for each key-value whose revision the result depends on.</param>
     /// <param name="cancellationToken">Cancels the scan of a long range.</param>
-    public static bool Holds(Compare compare, IKeyspaceView view, Action<KeyValue> onRevisionRead, CancellationToken cancellationToken)
+    public static bool Holds(Compare compare, IKeyspaceView view, Action<KeyValue>? onRevisionRead, CancellationToken cancellationToken)
     {
         var keys = new KeyRange(compare.Key, compare.RangeEnd);
         if (keys.IsSingleKey)
@@ -46,7 +46,7 @@ internal static class CompareEvaluation
         return any || Holds(compare, null, onRevisionRead);
     }
 
-    private static bool Holds(Compare compare, KeyValue? keyValue, Action<KeyValue> onRevisionRead)
+    private static bool Holds(Compare compare, KeyValue? keyValue, Action<KeyValue>? onRevisionRead)
     {
         if (keyValue is null)
         {
@@ -59,7 +59,7 @@ internal static class CompareEvaluation
         }
         else if (compare.Target is CompareTarget.Create or CompareTarget.Mod)
         {
-            onRevisionRead(keyValue);
+            onRevisionRead?.Invoke(keyValue);
         }
 
         // As in etcd, an unknown target compares as equal, and a comparison with an unknown result operator holds.

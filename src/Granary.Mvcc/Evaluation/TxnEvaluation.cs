@@ -24,7 +24,9 @@ internal sealed class TxnEvaluation(BatchState batch, PutEvaluation puts, Deleti
         var succeeded = true;
         foreach (var compare in request.Compare)
         {
-            if (!CompareEvaluation.Holds(compare, batch.View, NoteRevisionRead, cancellationToken))
+            // The batch's own revisions exceed every committed one, whichever numbers they get.
+            var isWithCommitted = Math.Max(compare.ModRevision, compare.CreateRevision) <= batch.View.Committed.Revision;
+            if (!CompareEvaluation.Holds(compare, batch.View, isWithCommitted ? null : NoteRevisionRead, cancellationToken))
             {
                 succeeded = false;
                 break;

@@ -16,12 +16,14 @@ public sealed class RaftTerm
     private readonly RaftOptions _options;
     private readonly LeaderLease _lease;
     private readonly LeaderConfirmation _confirmation;
+    private readonly ReplicationPipeline _pipeline;
 
     internal RaftTerm(LibraryCluster cluster, RaftLog log, RaftOptions options, long number, CancellationToken lost)
     {
         (_cluster, _log, _options, Number, Lost) = (cluster, log, options, number, lost);
         _lease = new LeaderLease(options.Times.ElectionTimeout, options.Clock, lost);
         _confirmation = new LeaderConfirmation(new QuorumCheck(log, options, number, cluster.NewPingLink).Run, _lease, options.Times, lost);
+        _pipeline = new ReplicationPipeline(cluster, log, options, number, lost);
         Ended = Task.Run(RenewLease, CancellationToken.None);
     }
 
@@ -33,6 +35,9 @@ public sealed class RaftTerm
     /// <summary>Whether no other member can be the leader now.</summary>
     public bool HasLease => _lease.Holds;
 
+    /// <summary>The time between calls of <see cref="ProposePipelined"/>; null while the voters are too near for it to pay.</summary>
+    public TimeSpan? PipelineInterval => _pipeline.Interval;
+
     internal Task Ended { get; }
 
     /// <summary>Returns once this member is confirmed to have been the leader at some point after the call started, so that a local read is linearizable.</summary>
@@ -43,6 +48,13 @@ public sealed class RaftTerm
     /// <exception cref="EtcdException">The entry is too large, or the term is over. If the outcome is unknown, a later leader may still commit the entry.</exception>
     public Task<long> Propose(ReadOnlyMemory<byte> payload, CancellationToken cancellationToken) =>
         _cluster.Propose(new RaftEntry(Number, EntryKind.Data, payload), cancellationToken);
+
+    /// <summary>
+    /// Appends entries before it returns, and sends them without waiting for earlier ones. The result is the last index, once committed.
+    /// </summary>
+    /// <exception cref="EtcdException">As for <see cref="Propose"/>.</exception>
+    public Task<long> ProposePipelined(IEnumerable<byte[]> payloads, CancellationToken cancellationToken) =>
+        _pipeline.Propose(payloads, cancellationToken);
 
     /// <summary>Makes a running member a voter, after it has caught up with the log. It does nothing if the member already is one.</summary>
     /// <exception cref="EtcdException">The member has not caught up, or the term is over and the outcome is unknown.</exception>
@@ -134,6 +146,7 @@ public sealed class RaftTerm
                 Lost.ThrowIfCancellationRequested();
                 _lease.Extend(sentAt,
                     voters.Ids.Union(_log.Voters.Ids).Select(_options.ElectionTimeoutOf).Append(_options.Times.ElectionTimeout).Min());
+                _pipeline.UpdateInterval();
                 await Task.Delay(_options.Times.HeartbeatInterval, Lost);
             }
         }

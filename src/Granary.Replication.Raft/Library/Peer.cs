@@ -33,6 +33,9 @@ internal sealed class Peer(LibraryCluster cluster, RaftLog log, ulong memberId, 
 
     public ulong MemberId => memberId;
 
+    /// <summary>Sends entries between the rounds; null if the voter is this member.</summary>
+    public AppendWindow? Window { get; } = link is null ? null : new AppendWindow(memberId, link, log, cluster.Progress, options);
+
     public ClusterMemberId Id { get; } = IdOf(memberId);
 
     // The library uses it only in its log and its metrics.
@@ -144,7 +147,15 @@ internal sealed class Peer(LibraryCluster cluster, RaftLog log, ulong memberId, 
             return new RaftResponse(request.Term, IsAccepted: true);
         }
 
-        if (!isPartial && end < log.LastIndex && log.Read(request.PreviousIndex + 1, long.MaxValue, options.MaxBatchBytes).Entries is var all && all.Count > request.Entries.Count)
+        // The round still sends a request, which confirms leadership, but not the entries that the pipeline has delivered.
+        await Window!.Latest.WaitAsync(token);
+        if (request.Entries is [.., var last] && cluster.Progress.MatchOf(memberId, request.Term) >= end)
+        {
+            request = request with { PreviousIndex = end, PreviousTerm = last.Term, Entries = [] };
+        }
+        else if (!isPartial && end < log.LastIndex
+            && log.Read(request.PreviousIndex + 1, long.MaxValue, options.MaxBatchBytes).Entries is var all
+            && all.Count > request.Entries.Count)
         {
             request = request with { Entries = all };
         }
@@ -158,6 +169,7 @@ internal sealed class Peer(LibraryCluster cluster, RaftLog log, ulong memberId, 
         }
 
         _acknowledged = response.IsAccepted ? (request.Term, request.PreviousIndex + request.Entries.Count) : default;
+        Window.OnAccepted(_acknowledged.Term, _acknowledged.Index);
         return response;
     }
 

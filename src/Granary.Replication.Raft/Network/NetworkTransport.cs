@@ -21,7 +21,9 @@ internal sealed class NetworkTransport(PeerClient client, LeaderNews news) : IRa
             _announced[member] = message.Publication.Last.Index;
         }
 
-        return RaftMessages.Decode(await client.Call(member, message, cancellationToken));
+        return RaftMessages.Decode(request is RaftRequest.Append { IsPipelined: true }
+            ? await client.CallInOrder(member, message, cancellationToken)
+            : await client.Call(member, message, cancellationToken));
     }
 
     /// <summary>Sends the publication on its own, unless a request has carried it. The next heartbeat repeats it, so a failure is ignored.</summary>

@@ -24,16 +24,7 @@ internal sealed partial class PeerClient(PeerGate gate, RaftEngineOptions option
         {
             await connection.Send(request, cancellationToken);
             var response = request.BodyCase == PeerRequest.BodyOneofCase.None ? null
-                : await connection.Receive(PeerResponse.Parser, MessageLimits.OfResponseTo(request), cancellationToken);
-            if (response is { Refusal: not Refusal.None })
-            {
-                throw gate.Refused(response.Refusal, connection.Remote);
-            }
-
-            if (response?.WitnessLog is { } witnessLog)
-            {
-                onWitnessLog(member, witnessLog);
-            }
+                : await Receive(connection, request, cancellationToken);
 
             pool.Idle.Push(connection);
             if (_isDisposed || pool.Idle.Count > MaxIdleConnections)
@@ -50,6 +41,18 @@ internal sealed partial class PeerClient(PeerGate gate, RaftEngineOptions option
             pool.Clear();
             throw;
         }
+    }
+
+    /// <summary>Like <see cref="Call"/>, but the member handles such requests in the order of the calls.</summary>
+    public Task<PeerResponse> CallInOrder(ulong member, PeerRequest request, CancellationToken cancellationToken)
+    {
+        ObjectDisposedException.ThrowIf(_isDisposed, this);
+        var pool = _pools.GetOrAdd(member, static _ => new Pool());
+        return pool.Ordered.Call(
+            request,
+            async () => pool.Take() ?? await Connect(member, pool, cancellationToken),
+            connection => Receive(connection, request, cancellationToken),
+            cancellationToken);
     }
 
     /// <summary>Sends a request, and returns null if the member does not respond in time.</summary>
@@ -78,8 +81,25 @@ internal sealed partial class PeerClient(PeerGate gate, RaftEngineOptions option
         Interlocked.Exchange(ref _isDisposed, true);
         foreach (var pool in _pools.Values)
         {
+            pool.Ordered.Close();
             pool.Clear();
         }
+    }
+
+    private async ValueTask<PeerResponse> Receive(PeerConnection connection, PeerRequest request, CancellationToken cancellationToken)
+    {
+        var response = await connection.Receive(PeerResponse.Parser, MessageLimits.OfResponseTo(request), cancellationToken);
+        if (response.Refusal != Refusal.None)
+        {
+            throw gate.Refused(response.Refusal, connection.Remote);
+        }
+
+        if (response.WitnessLog is { } witnessLog)
+        {
+            onWitnessLog(connection.Remote.MemberId, witnessLog);
+        }
+
+        return response;
     }
 
     private async Task<PeerConnection> Connect(ulong member, Pool pool, CancellationToken cancellationToken)
@@ -140,6 +160,8 @@ internal sealed partial class PeerClient(PeerGate gate, RaftEngineOptions option
         public string? LoggedFailure;
 
         public ConcurrentStack<PeerConnection> Idle { get; } = new();
+
+        public OrderedCalls Ordered { get; } = new();
 
         public int FailedAttempts { get; set; }
 

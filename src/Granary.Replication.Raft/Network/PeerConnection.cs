@@ -10,7 +10,10 @@ using Granary.Replication.Raft.Wire;
 
 namespace Granary.Replication.Raft.Network;
 
-/// <summary>A connection between two members: a preface, the TLS handshake if any, and then messages with a length. It carries one request at a time.</summary>
+/// <summary>
+/// A connection between two members: a preface, the TLS handshake if any, and then messages with a length. 
+/// One thread may send while another receives.
+/// </summary>
 internal sealed class PeerConnection : IDisposable
 {
     private const int BufferBytes = 64 << 10;

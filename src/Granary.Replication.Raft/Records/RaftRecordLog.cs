@@ -25,9 +25,13 @@ internal sealed class RaftRecordLog(
     private readonly ByteWriter _record = new();
     private readonly ByteWriter _group = new();
     private readonly List<byte[]> _payloads = [];
+
+    // The last entry of each flush that is not published yet.
+    private readonly Queue<Task<long>> _unpublished = new();
     private long _lastRecord = lastRecord;
     private long _lastSealed = lastRecord;
-    private long _lastEntry;
+    private bool _hasFlushed;
+    private volatile bool _hasFailed;
 
     // What the witnesses have space for, less the records since the last flush; null if there are no such records.
     private long? _freeBytes;
@@ -38,6 +42,8 @@ internal sealed class RaftRecordLog(
 
     public bool IsLeading => term.HasLease;
 
+    public TimeSpan? PipelineInterval => term.PipelineInterval;
+
     public ValueTask ConfirmLeadership(CancellationToken cancellationToken) => term.ConfirmLeadership(cancellationToken);
 
     // The commit log rejects writes while the disk is nearly full, which leaves space for the journal.
@@ -47,7 +53,7 @@ internal sealed class RaftRecordLog(
     {
         // The record that starts the term is always accepted, because the leader serves no reads without it.
         var free = _freeBytes ?? witnesses.FreeBytes;
-        if (free <= 0 && _lastEntry > 0)
+        if (free <= 0 && _hasFlushed)
         {
             throw new LogFullException("The log of a witness is full: start or remove the member that is down.") { IsOfOtherMember = true };
         }
@@ -68,28 +74,19 @@ internal sealed class RaftRecordLog(
         return ++_lastRecord;
     }
 
-    public void Flush()
+    public void Flush() => BeginFlush().GetAwaiter().GetResult();
+
+    public Task BeginFlush()
     {
         Seal();
-        _freeBytes = null;
-        try
-        {
-            foreach (var payload in _payloads)
-            {
-                _lastEntry = term.Propose(payload, lost).GetAwaiter().GetResult();
-            }
-
-            _payloads.Clear();
-        }
-        catch (Exception exception) when (exception is EtcdException or OperationCanceledException)
-        {
-            // The library may fail a proposal just before it cancels the term's token.
-            lost.WaitHandle.WaitOne(TimeSpan.FromSeconds(1));
-            throw new LogFailedException("the Raft cluster", exception);
-        }
+        (_freeBytes, _hasFlushed) = (null, true);
+        var committed = Commit(PipelineInterval is not null);
+        _payloads.Clear();
+        _unpublished.Enqueue(committed);
+        return committed;
     }
 
-    public void MarkPublished() => news.Publish(_lastEntry, term.Number);
+    public void MarkPublished() => news.Publish(_unpublished.Dequeue().GetAwaiter().GetResult(), term.Number);
 
     public void Recycle(long throughIndex)
     {
@@ -102,6 +99,31 @@ internal sealed class RaftRecordLog(
     }
 
     public void Dispose() => Close();
+
+    // It has appended all entries when it returns its task. Without the pipeline, it also blocks until they are committed.
+    private async Task<long> Commit(bool isPipelined)
+    {
+        try
+        {
+            // The records after a failed group must not reach the log without it.
+            EtcdException.ThrowIf(_hasFailed ? EtcdError.LeaderChanged : null);
+            return isPipelined ? await term.ProposePipelined(_payloads, lost).ConfigureAwait(false) : ProposeInTurn();
+        }
+        catch (Exception exception) when (exception is EtcdException or OperationCanceledException)
+        {
+            // A proposal may fail just before the term's token is canceled.
+            _hasFailed = true;
+            await Task.Delay(TimeSpan.FromSeconds(1), lost).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            throw new LogFailedException("the Raft cluster", exception);
+        }
+    }
+
+    private long ProposeInTurn()
+    {
+        var last = 0L;
+        _payloads.ForEach(payload => last = term.Propose(payload, lost).GetAwaiter().GetResult());
+        return last;
+    }
 
     private void Seal()
     {

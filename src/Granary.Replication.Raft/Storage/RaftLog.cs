@@ -286,6 +286,7 @@ public sealed class RaftLog : IDisposable
         Task durable;
         lock (_gate)
         {
+            cancellationToken.ThrowIfCancellationRequested();
             durable = index > _commitIndex && _safeguards.HasFlag(Safeguards.LeaderFlush) ? _journal.WhenDurable(_content.PositionOf(index)) : Task.CompletedTask;
         }
 

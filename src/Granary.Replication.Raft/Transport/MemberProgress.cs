@@ -3,15 +3,16 @@ using Granary.Replication.Roles;
 
 namespace Granary.Replication.Raft.Transport;
 
-/// <summary>What the other members have acknowledged to this one. Commits do not depend on it. It is thread-safe.</summary>
+/// <summary>What the other members have acknowledged to this one. It is thread-safe.</summary>
 internal sealed class MemberProgress
 {
     private readonly ConcurrentDictionary<ulong, Progress> _members = new();
 
-    public void Record(ulong member, RaftRequest request, RaftResponse response)
+    public void Record(ulong member, RaftRequest request, RaftResponse response, TimeSpan duration)
     {
         var progress = _members.GetOrAdd(member, static _ => new Progress());
         progress.Responded.Note();
+        var hadFailed = progress.HasFailed;
         progress.HasFailed = false;
         var index = request switch
         {
@@ -21,6 +22,7 @@ internal sealed class MemberProgress
         };
         lock (progress)
         {
+            progress.RoundTrip = hadFailed || duration < progress.RoundTrip ? duration : progress.RoundTrip;
             if (response.IsAccepted && index > 0 && (request.Term, index).CompareTo(progress.Match) > 0)
             {
                 progress.Match = (request.Term, index);
@@ -41,6 +43,20 @@ internal sealed class MemberProgress
         }
     }
 
+    /// <summary>The shortest time that a request has taken since the last failure; null if none has succeeded since.</summary>
+    public TimeSpan? RoundTripOf(ulong member)
+    {
+        if (!_members.TryGetValue(member, out var progress) || progress.HasFailed)
+        {
+            return null;
+        }
+
+        lock (progress)
+        {
+            return progress.RoundTrip == TimeSpan.MaxValue ? null : progress.RoundTrip;
+        }
+    }
+
     public bool HasResponded(ulong member, TimeSpan within) => _members.TryGetValue(member, out var progress) && progress.Responded.IsWithin(within);
 
     public void RecordFailure(ulong member) => _members.GetOrAdd(member, static _ => new Progress()).HasFailed = true;
@@ -55,5 +71,7 @@ internal sealed class MemberProgress
         public LastTime Responded { get; } = new();
 
         public (long Term, long Index) Match { get; set; }
+
+        public TimeSpan RoundTrip { get; set; } = TimeSpan.MaxValue;
     }
 }

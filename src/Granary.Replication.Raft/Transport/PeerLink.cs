@@ -1,3 +1,4 @@
+using System.Diagnostics;
 using Granary.Replication.Engines;
 using Granary.Replication.Roles;
 
@@ -35,16 +36,17 @@ internal sealed class PeerLink(IRaftTransport transport, ulong self, ulong membe
         }
 
         var isVote = request is RaftRequest.Vote or RaftRequest.PreVote;
-        var bytes = (request as RaftRequest.Append)?.Entries.Sum(static entry => (long)entry.Payload.Length) ?? 0;
+        var bytes = (request as RaftRequest.Append)?.PayloadBytes ?? 0;
         var timeout = (times.ElectionTimeout * (isVote ? _voteTimeout : request is RaftRequest.Resigned ? MinVoteTimeout : 1)) +
             TimeSpan.FromSeconds(bytes / _bytesPerSecond);
         try
         {
+            var start = Stopwatch.GetTimestamp();
             var response = await Send(request, timeout, cancellationToken);
             _voteTimeout = request is RaftRequest.Append ? MinVoteTimeout : _voteTimeout;
             _bytesPerSecond = bytes < MinBytesPerSecond && response.IsAccepted ? MaxBytesPerSecond : _bytesPerSecond;
             _isSilent = false;
-            progress.Record(member, request, response);
+            progress.Record(member, request, response, Stopwatch.GetElapsedTime(start));
             return response;
         }
         catch (Exception exception) when (!cancellationToken.IsCancellationRequested)

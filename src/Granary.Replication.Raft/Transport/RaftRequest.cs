@@ -16,7 +16,15 @@ public abstract record RaftRequest(ulong From, long Term)
     public sealed record Vote(ulong From, long Term, long LastIndex, long LastTerm) : RaftRequest(From, Term);
 
     /// <summary>The entries after <paramref name="PreviousIndex"/>. Without entries it is a heartbeat.</summary>
-    public sealed record Append(ulong From, long Term, long PreviousIndex, long PreviousTerm, IReadOnlyList<RaftEntry> Entries, long CommitIndex) : RaftRequest(From, Term);
+    public sealed record Append(
+        ulong From, long Term, long PreviousIndex, long PreviousTerm, IReadOnlyList<RaftEntry> Entries, long CommitIndex)
+        : RaftRequest(From, Term)
+    {
+        /// <summary>Whether the transport should deliver it after the previous such request, whose response may be outstanding.</summary>
+        internal bool IsPipelined { get; init; }
+
+        internal long PayloadBytes => Entries.Sum(static entry => (long)entry.Payload.Length);
+    }
 
     /// <summary>Notifies a voter that the leader of the term has stepped down and ended its lease. The successor campaigns immediately.</summary>
     public sealed record Resigned(ulong From, long Term, ulong Successor) : RaftRequest(From, Term);

@@ -63,6 +63,8 @@ public sealed partial class CommitLog : ICommitLog, IDisposable
 
     public ValueTask ConfirmLeadership(CancellationToken cancellationToken) => _records.ConfirmLeadership(cancellationToken);
 
+    public bool IsPipelined => _records.PipelineInterval is not null;
+
     public string? Shortage => _space.Shortage;
 
     /// <inheritdoc cref="LogCapacity.IsOwnDiskFull"/>
@@ -147,14 +149,25 @@ public sealed partial class CommitLog : ICommitLog, IDisposable
 
     // How long the log's thread waits when there is nothing to write.
     private TimeSpan WaitTimeout() =>
-        CanApplyDeferred || IsLost ? TimeSpan.Zero : _space.NeedsPolling ? ShortageCheckInterval : Timeout.InfiniteTimeSpan;
+        CanApplyDeferred ? TimeSpan.Zero : _space.NeedsPolling ? ShortageCheckInterval : Timeout.InfiniteTimeSpan;
+
+    private List<PendingRecord>? TakeGroup()
+    {
+        var delay = _groups.StartDelay;
+        if (delay == TimeSpan.Zero)
+        {
+            return _waiting.Take(WaitTimeout());
+        }
+
+        _waiting.Pause(CanApplyDeferred ? TimeSpan.Zero : delay);
+        return null;
+    }
 
     private void Run()
     {
-        var group = new List<PendingRecord>();
         FullStoreRetry retry = WaitForSpace;
         var polled = _time.GetTimestamp();
-        while (_waiting.Take(ref group, WaitTimeout))
+        while (!_groups.IsIdle || !_waiting.IsFinished)
         {
             try
             {
@@ -163,10 +176,12 @@ public sealed partial class CommitLog : ICommitLog, IDisposable
                     throw new InvalidOperationException("Leadership was lost.");
                 }
 
-                if (group.Count > 0)
+                if (TakeGroup() is { } group && _groups.Start(group) is { IsCompleted: false } durable)
                 {
-                    _groups.Commit(group, retry);
+                    durable.ConfigureAwait(false).GetAwaiter().UnsafeOnCompleted(_waiting.Wake);
                 }
+
+                _groups.Complete(retry);
 
                 for (var steps = _replica.DeferredSteps; steps > 0 && CanApplyDeferred; steps--)
                 {
@@ -187,11 +202,8 @@ public sealed partial class CommitLog : ICommitLog, IDisposable
             }
             catch (Exception exception)
             {
-                FailPermanently(group, exception);
+                FailPermanently(_groups.Abandon(), exception);
             }
-
-            _metrics.Pending.Add(-group.Count);
-            group.Clear();
         }
     }
 

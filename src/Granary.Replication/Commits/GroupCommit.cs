@@ -12,7 +12,7 @@ namespace Granary.Replication.Commits;
 
 /// <summary>
 /// Commits the pending records as one group: sequences and writes them, flushes once, applies them to the replica and responds. Nothing is
-/// acknowledged or visible before it is durable. Only one thread commits at a time.
+/// acknowledged or visible before it is durable. A pipelined log may have several groups in flight. Only one thread uses it.
 /// </summary>
 internal sealed partial class GroupCommit
 {
@@ -28,6 +28,8 @@ internal sealed partial class GroupCommit
     private readonly ApplyProgress _applies;
     private readonly ByteWriter _encoded = new();
     private readonly Sequencer _sequencer;
+    private readonly Queue<Group> _inFlight = new();
+    private long _lastStart;
 
     /// <summary>Takes over a log whose records have all been applied to the replica, and starts a new term in it.</summary>
     public GroupCommit(IRecordLog records, Replica replica, ReplicaFlush replicaFlush, LogCapacity space, CommitLogOptions options, ILogger logger)
@@ -48,54 +50,95 @@ internal sealed partial class GroupCommit
 
     public bool IsFenced(WriteOrigin origin) => _sequencer.IsFenced(origin.Process, origin.Sequence);
 
-    /// <summary>Commits a group and completes all its pending records.</summary>
-    /// <exception cref="LogFailedException">It is unknown which records of the group are durable. No sequenced record has been
-    /// completed.</exception>
-    public void Commit(List<PendingRecord> group, FullStoreRetry retry)
+    public bool IsIdle => _inFlight.Count == 0;
+
+    /// <summary>The time until the next group may start; infinite if a group in flight must complete first.</summary>
+    public TimeSpan StartDelay => IsIdle ? TimeSpan.Zero
+        : _records.PipelineInterval - Stopwatch.GetElapsedTime(_lastStart) is not { } left ? Timeout.InfiniteTimeSpan
+        : TimeSpan.FromMilliseconds(Math.Max(0, Math.Round(left.TotalMilliseconds)));
+
+    /// <summary>Sequences and writes a group, and starts its flush. Returns a task that completes when the group is durable.</summary>
+    /// <exception cref="LogFailedException">It is unknown which records of the group are durable.</exception>
+    public Task Start(List<PendingRecord> records)
     {
-        using var span = CommitSpan.Start(group);
-        var begin = Stopwatch.GetTimestamp();
-        var (commits, bytes) = Write(group);
-        if (group.TrueForAll(static pending => pending.Record is null))
+        var group = new Group(records, CommitSpan.Start(records), _lastStart = Stopwatch.GetTimestamp());
+        _inFlight.Enqueue(group);
+        (group.Commits, group.Bytes) = Write(records);
+        if (group.Bytes > 0)
         {
-            group.ForEach(static pending => (pending as PendingSystemRecord)?.Commit());
-            return;
+            group.WrittenAt = Stopwatch.GetTimestamp();
+            group.Span?.SetTag("granary.revision", _sequencer.LastRevision);
+            _metrics.Write.Record(Stopwatch.GetElapsedTime(group.StartedAt, group.WrittenAt).TotalSeconds);
+            group.Durable = _records.BeginFlush();
         }
 
-        var start = Stopwatch.GetTimestamp();
-        _metrics.Write.Record(Stopwatch.GetElapsedTime(begin, start).TotalSeconds);
-        _records.Flush();
+        return group.Durable;
+    }
+
+    /// <summary>Applies the durable groups in order, and completes their pending records.</summary>
+    /// <exception cref="LogFailedException">It is unknown which records of the groups in flight are durable.</exception>
+    public void Complete(FullStoreRetry retry)
+    {
+        while (_inFlight.TryPeek(out var group) && group.Durable.IsCompleted)
+        {
+            group.Durable.GetAwaiter().GetResult();
+            if (group.Bytes > 0)
+            {
+                Publish(group, retry);
+            }
+
+            group.Records.ForEach(static pending => pending.Commit());
+            RemoveOldest();
+            if (_replicaFlush.IsDue || _space.Disk != DiskCapacity.Writes)
+            {
+                _replicaFlush.Begin();
+            }
+        }
+
+        // The span of a group in flight must not become the parent of other work on this thread.
+        Activity.Current = null;
+    }
+
+    /// <summary>Forgets the groups in flight, and returns their records.</summary>
+    public List<PendingRecord> Abandon()
+    {
+        List<PendingRecord> records = [.. _inFlight.SelectMany(static group => group.Records)];
+        while (!IsIdle)
+        {
+            RemoveOldest();
+        }
+
+        return records;
+    }
+
+    private void RemoveOldest()
+    {
+        var group = _inFlight.Dequeue();
+        group.Span?.Dispose();
+        _metrics.Pending.Add(-group.Records.Count);
+    }
+
+    private void Publish(Group group, FullStoreRetry retry)
+    {
         var flushed = Stopwatch.GetTimestamp();
-        _metrics.Flush.Record(Stopwatch.GetElapsedTime(start, flushed).TotalSeconds);
-        _metrics.GroupCommits.Record(commits);
-        _metrics.Bytes.Add(bytes);
+        _metrics.Flush.Record(Stopwatch.GetElapsedTime(group.WrittenAt, flushed).TotalSeconds);
+        _metrics.GroupCommits.Record(group.Commits);
+        _metrics.Bytes.Add(group.Bytes);
         _space.ClearShortage();
 
+        Activity.Current = group.Span;
         _applies.Begin();
-        Apply(group, retry, span);
+        Apply(group.Records, retry, group.Span);
         _applies.End();
         _metrics.Apply.Record(Stopwatch.GetElapsedTime(flushed).TotalSeconds);
-        if (Stopwatch.GetElapsedTime(begin) is var took && took > _slowThreshold)
+        if (Stopwatch.GetElapsedTime(group.StartedAt) is var took && took > _slowThreshold)
         {
             _metrics.SlowGroups.Add(1);
             if (_slowThrottle.TryPass(out var suppressed))
             {
-                LogSlow(_logger, group.Count, took.TotalMilliseconds, Stopwatch.GetElapsedTime(begin, flushed).TotalMilliseconds, _slowThreshold.TotalMilliseconds, suppressed);
+                var durable = Stopwatch.GetElapsedTime(group.StartedAt, flushed).TotalMilliseconds;
+                LogSlow(_logger, group.Records.Count, took.TotalMilliseconds, durable, _slowThreshold.TotalMilliseconds, suppressed);
             }
-        }
-
-        span?.SetTag("granary.revision", _sequencer.LastRevision);
-        foreach (var pending in group)
-        {
-            if (pending.Record is not null || pending is PendingSystemRecord)
-            {
-                pending.Commit();
-            }
-        }
-
-        if (_replicaFlush.IsDue || _space.Disk != DiskCapacity.Writes)
-        {
-            _replicaFlush.Begin();
         }
     }
 
@@ -133,7 +176,6 @@ internal sealed partial class GroupCommit
         var commits = 0;
         var bytes = 0L;
         var version = _clusterVersion();
-        _sequencer.BeginGroup();
         foreach (var pending in group)
         {
             if (_sequencer.Sequence(pending, _replica.State.Term, _space.Disk) is { } record)
@@ -175,6 +217,7 @@ internal sealed partial class GroupCommit
                 if (pending.Record is { } record)
                 {
                     _replica.Apply(pending.Index, record, retry);
+                    _sequencer.OnApplied(pending);
                 }
             }
 
@@ -200,4 +243,16 @@ internal sealed partial class GroupCommit
     [LoggerMessage(
         5, LogLevel.Warning, "apply request took too long: {Count} records took {Milliseconds:0.###} ms, {Durable:0.###} ms of it to become durable, expected at most {Expected:0.###} ms{Suppressed}")]
     private static partial void LogSlow(ILogger logger, int count, double milliseconds, double durable, double expected, string suppressed);
+
+    private sealed record Group(List<PendingRecord> Records, Activity? Span, long StartedAt)
+    {
+        public int Commits { get; set; }
+
+        /// <summary>0 if the sequencer accepted no record. The outcomes may still depend on the groups before.</summary>
+        public long Bytes { get; set; }
+
+        public long WrittenAt { get; set; }
+
+        public Task Durable { get; set; } = Task.CompletedTask;
+    }
 }

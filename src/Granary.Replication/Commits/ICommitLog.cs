@@ -21,6 +21,9 @@ public interface ICommitLog
     /// <summary>Whether this process is currently the only one that can write.</summary>
     bool IsLeading { get; }
 
+    /// <summary>Whether the log currently starts a batch without waiting for the previous one to become durable.</summary>
+    bool IsPipelined => false;
+
     /// <summary>
     /// Confirms leadership: returns once it is certain that no other process wrote until after the call started. A subsequent local read is
     /// then at least as recent as any response sent before the call.

@@ -31,7 +31,8 @@ internal sealed class PendingBatch(CommitBatch batch) : PendingRecord
 
     public TaskCompletionSource<AppendOutcome> Completion { get; } = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
-    public override void Commit() => Completion.TrySetResult(AppendOutcome.Committed);
+    // A conflict is also reported only now, so that the retry is evaluated on a state that has the record with which it conflicted.
+    public override void Commit() => Completion.TrySetResult(Record is null ? AppendOutcome.Conflict : AppendOutcome.Committed);
 
     public override void Fail(Exception exception) => Completion.TrySetException(exception);
 }

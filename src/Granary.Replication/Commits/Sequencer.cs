@@ -12,7 +12,7 @@ namespace Granary.Replication.Commits;
 
 /// <summary>Orders records in the log, assigns their revisions, and rejects batches that were evaluated on outdated state.</summary>
 /// <param name="state">The replica's state before the first record to be sequenced.</param>
-/// <param name="quotas">The replica's usage of the quotas, which includes all groups before the current one.</param>
+/// <param name="quotas">The replica's usage of the quotas, which includes all published records.</param>
 /// <remarks>
 /// <para>
 /// Writes use optimistic concurrency. A grain evaluates a batch on a snapshot of the replica, and the sequencer later validates it against
@@ -21,7 +21,7 @@ namespace Granary.Replication.Commits;
 /// log order is a serial order.
 /// </para>
 /// <para>
-/// Keys need no check here. A range's grain commits one batch at a time, a cross-range write latches its ranges first, and the grain
+/// Keys need no check here. A range's batches in flight share no key, a cross-range write latches its ranges first, and the grain
 /// validates its own large range deletions. The sequencer checks the state that ranges share. A batch conflicts if any of these holds:
 /// </para>
 /// <list type="bullet">
@@ -50,7 +50,7 @@ internal sealed class Sequencer(ReplicaState state, QuotaCounters quotas)
 {
     private readonly LeaseFences _leases = new();
 
-    // What the batches of the current group add to the usage of each quota's prefix.
+    // What the unpublished batches add to the usage of each quota's prefix.
     private readonly Dictionary<ByteString, DataSize> _unappliedUsage = new(KeyComparer.Instance);
 
     // Kept for the whole term. Each failed connection adds only the writes that were in flight on it.
@@ -69,8 +69,17 @@ internal sealed class Sequencer(ReplicaState state, QuotaCounters quotas)
     /// <summary>Whether a write was fenced. Any thread may ask.</summary>
     public bool IsFenced(ulong process, long sequence) => _fenced.ContainsKey((process, sequence));
 
-    /// <summary>Starts a group. All earlier records must have been applied.</summary>
-    public void BeginGroup() => _unappliedUsage.Clear();
+    /// <summary>Stops accounting for a record. The replica must publish it before the next one is sequenced.</summary>
+    public void OnApplied(PendingRecord pending)
+    {
+        foreach (var (quota, change) in (pending as PendingBatch)?.Batch.Evaluation.Quotas?.Changes ?? [])
+        {
+            if ((_unappliedUsage[quota.Prefix] = _unappliedUsage.GetValueOrDefault(quota.Prefix) - change) == default)
+            {
+                _unappliedUsage.Remove(quota.Prefix);
+            }
+        }
+    }
 
     /// <summary>
     /// Validates a pending record and returns the log record to append. Returns null if it is rejected, conflicts or changes nothing.
@@ -131,7 +140,6 @@ internal sealed class Sequencer(ReplicaState state, QuotaCounters quotas)
                     || !_leases.Hold(batch.Evaluation.Leases, batch.EvaluatedAt)
                     || batch.Evaluation.Quotas?.Fits(UsageOf) is false)
                 {
-                    waiting.Completion.TrySetResult(AppendOutcome.Conflict);
                     return null;
                 }
 

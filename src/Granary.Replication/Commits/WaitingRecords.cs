@@ -11,6 +11,10 @@ internal sealed class WaitingRecords(CommitLogMetrics metrics)
     private readonly object _gate = new();
     private List<PendingRecord> _records = [];
     private bool _isStopped;
+    private bool _isWoken;
+
+    // Whether the log's thread waits without wanting records.
+    private bool _isPaused;
     private EtcdError? _rejection;
 
     /// <summary>Enqueues a record. It fails immediately if the queue no longer accepts records.</summary>
@@ -21,7 +25,11 @@ internal sealed class WaitingRecords(CommitLogMetrics metrics)
             if (_rejection is null)
             {
                 _records.Add(record);
-                Monitor.Pulse(_gate);
+                if (!_isPaused)
+                {
+                    Monitor.Pulse(_gate);
+                }
+
                 metrics.Pending.Add(1);
                 return;
             }
@@ -30,11 +38,12 @@ internal sealed class WaitingRecords(CommitLogMetrics metrics)
         record.Fail(new EtcdException(_rejection));
     }
 
-    /// <summary>Wakes the log's thread although no record has arrived.</summary>
+    /// <summary>Ends the current or the next wait of the log's thread although no record has arrived.</summary>
     public void Wake()
     {
         lock (_gate)
         {
+            _isWoken = true;
             Monitor.Pulse(_gate);
         }
     }
@@ -44,7 +53,7 @@ internal sealed class WaitingRecords(CommitLogMetrics metrics)
     {
         lock (_gate)
         {
-            _isStopped = true;
+            _isStopped = _isWoken = true;
             _rejection ??= rejection;
             Monitor.Pulse(_gate);
         }
@@ -59,29 +68,45 @@ internal sealed class WaitingRecords(CommitLogMetrics metrics)
         }
     }
 
-    /// <summary>Takes all queued records, and waits for one if the queue is empty.</summary>
-    /// <param name="group">An empty list, which is swapped for the list of records. The result is empty if the wait timed out.</param>
-    /// <param name="timeout">Returns the timeout of the wait; called again each time the thread is woken.</param>
-    /// <returns>False if the queue is empty and stopped.</returns>
-    public bool Take(ref List<PendingRecord> group, Func<TimeSpan> timeout)
+    /// <summary>Whether the queue is stopped and empty.</summary>
+    public bool IsFinished
+    {
+        get
+        {
+            lock (_gate)
+            {
+                return _isStopped && _records.Count == 0;
+            }
+        }
+    }
+
+    /// <summary>Takes all queued records, and waits for one if the queue is empty. Returns null if the wait ended without one.</summary>
+    public List<PendingRecord>? Take(TimeSpan timeout)
     {
         lock (_gate)
         {
-            while (_records.Count == 0)
+            if (_records.Count == 0 && !_isWoken)
             {
-                if (_isStopped)
-                {
-                    return false;
-                }
-
-                if (!Monitor.Wait(_gate, timeout()))
-                {
-                    break;
-                }
+                Monitor.Wait(_gate, timeout);
             }
 
-            (group, _records) = (_records, group);
-            return true;
+            _isWoken = false;
+            return _records.Count == 0 ? null : Interlocked.Exchange(ref _records, []);
+        }
+    }
+
+    /// <summary>Waits for a time or for <see cref="Wake"/>, regardless of records.</summary>
+    public void Pause(TimeSpan time)
+    {
+        lock (_gate)
+        {
+            if (!_isWoken)
+            {
+                _isPaused = true;
+                Monitor.Wait(_gate, time);
+            }
+
+            _isWoken = _isPaused = false;
         }
     }
 

@@ -32,5 +32,7 @@ internal sealed class ReplicatedLog(RoleLoop roles, Replica replica, Func<DiskCa
 
     public Task Fence(WriteOrigin origin) => Leading.Fence(origin);
 
+    public bool IsPipelined => roles.Leading?.IsPipelined is true;
+
     public bool IsFenced(WriteOrigin origin) => roles.Leading?.IsFenced(origin) is true;
 }

@@ -40,5 +40,7 @@ public sealed class SoleLog(CommitLog own) : ICommitLog
 
     public Task Fence(WriteOrigin origin) => _current.Fence(origin);
 
+    public bool IsPipelined => _current.IsPipelined;
+
     public bool IsFenced(WriteOrigin origin) => _current.IsFenced(origin);
 }

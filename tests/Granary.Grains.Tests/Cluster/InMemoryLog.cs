@@ -7,7 +7,7 @@ using Granary.Storage.Replicas;
 namespace Granary.Grains.Tests.Cluster;
 
 /// <summary>
-/// A commit log that applies each batch to in-memory replicas. It detects no conflicts, because a single range has one batch in flight.
+/// A commit log that applies each batch to in-memory replicas. It detects no conflicts, and renumbers the batches.
 /// A follower's log has no replicas and rejects writes, so a grain that is placed on the follower fails its test.
 /// </summary>
 internal sealed class InMemoryLog(params Replica[] replicas) : ICommitLog
@@ -15,6 +15,7 @@ internal sealed class InMemoryLog(params Replica[] replicas) : ICommitLog
     private readonly AppliedLog[] _logs = [.. replicas.Select(static replica => new AppliedLog(replica))];
     private readonly TaskCompletionSource _stalled = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private volatile TaskCompletionSource? _resumed;
+    private int _appends;
 
     public long Term => AppliedLog.Founding.Term;
 
@@ -25,6 +26,11 @@ internal sealed class InMemoryLog(params Replica[] replicas) : ICommitLog
     public string? Shortage => null;
 
     public bool IsLeading => _logs.Length > 0;
+
+    public bool IsPipelined { get; set; }
+
+    /// <summary>The number of batches that were passed to the log.</summary>
+    public int Appends => Volatile.Read(ref _appends);
 
     /// <summary>Completes when a batch is waiting for <see cref="Resume"/>.</summary>
     public Task Stalled => _stalled.Task;
@@ -40,12 +46,14 @@ internal sealed class InMemoryLog(params Replica[] replicas) : ICommitLog
     public async Task<AppendOutcome> Append(CommitBatch batch)
     {
         await ConfirmLeadership(CancellationToken.None);
+        Interlocked.Increment(ref _appends);
         if (_resumed is { } resumed)
         {
             _stalled.TrySetResult();
             await resumed.Task;
         }
 
+        batch.Evaluation.MoveTo(replicas[0].State.Revision + 1);
         Array.ForEach(_logs, log => log.Apply(batch.Evaluation));
         return AppendOutcome.Committed;
     }

@@ -88,6 +88,31 @@ public sealed class KeyRangeGrainTests
         Assert.Null(write.Parent);
     }
 
+    [Fact]
+    public async Task On_a_pipelined_log_a_write_waits_only_for_the_batches_with_its_keys()
+    {
+        await using var silos = await TwoSilos.Start();
+        using var calls = new InstrumentSum(silos.Leader.GetRequiredService<KeyRangeMetrics>().ActiveCalls);
+        silos.Log.IsPipelined = true;
+        silos.Log.Stall();
+        var first = silos.Put("a", Stop);
+        await silos.Log.Stalled.WaitAsync(TwoSilos.Timeout, Stop);
+
+        var sameKey = silos.Range.Put(new PutRequest { Key = ByteString.CopyFromUtf8("a"), PrevKv = true }, Caller.Server, Stop).AsTask();
+        await TwoSilos.WaitUntil("the leader has both calls", () => calls.Value == 2);
+        var otherKey = silos.Put("b", Stop);
+        await TwoSilos.WaitUntil("a second batch is in flight", () => silos.Log.Appends == 2);
+        var fromB = new DeleteRangeRequest { Key = ByteString.CopyFromUtf8("aa"), RangeEnd = ByteString.CopyFromUtf8("c") };
+        var deletion = silos.Range.DeleteRange(fromB, Caller.Server, null, Stop).AsTask();
+        await TwoSilos.WaitUntil("the leader has all calls", () => calls.Value == 4);
+        silos.Log.Resume();
+
+        Assert.Equal((await first).Header.Revision, (await sameKey).PrevKv.ModRevision);
+        Assert.Equal(1, (await deletion)!.Deleted);
+        await otherKey;
+        Assert.Equal(["a"], await silos.Keys());
+    }
+
     /// <summary>Queues a write after a batch that the log holds up, cancels it, and checks that only its neighbors are written.</summary>
     private static async Task AssertQueuedWriteIsDropped(TwoSilos silos, Action cancel, CancellationToken cancellationToken)
     {

@@ -17,6 +17,7 @@ internal sealed class RandomHistory(int seed) : IAsyncDisposable
     public SimulatedCluster Cluster { get; } = new(voters: seed % 2 == 0 ? 3 : 5, spares: 2, seed)
     {
         MaxBatchBytes = 4 * SimulatedCluster.PayloadBytes,
+        IsPipelined = seed % 4 >= 2,
         Publishes = seed % 3 != 0,
         Witness = seed % 3 == 2 ? 3UL : 0,
     };
@@ -55,11 +56,12 @@ internal sealed class RandomHistory(int seed) : IAsyncDisposable
 
     private async Task Client(SimulatedMember member)
     {
+        var writers = Cluster.IsPipelined ? 3 : 1;
         var writing = Task.CompletedTask;
         var reading = Task.CompletedTask;
         while (!_ended.IsCancellationRequested)
         {
-            writing = writing.IsCompletedSuccessfully ? Write() : writing;
+            writing = writing.IsCompletedSuccessfully ? Task.WhenAll(Enumerable.Range(0, writers).Select(_ => Write())) : writing;
             reading = reading.IsCompletedSuccessfully ? Read() : reading;
             await Task.Delay(member.Process?.Term is null ? 40 : 10);
         }

@@ -35,6 +35,9 @@ internal sealed class SimulatedCluster : IAsyncDisposable
 
     public long MaxBatchBytes { get; init; } = 1 << 20;
 
+    /// <summary>Whether most writes use the pipeline, whatever the round trip is.</summary>
+    public bool IsPipelined { get; init; }
+
     /// <summary>Whether members apply and trim entries by the engine's rules, instead of as soon as they are committed.</summary>
     public bool Publishes { get; init; }
 
@@ -110,7 +113,9 @@ internal sealed class SimulatedCluster : IAsyncDisposable
         var payload = EntryPayload.OfGroup(record, record, []);
         try
         {
-            var index = await term.Propose(payload, cancellationToken);
+            var index = await (IsPipelined && record % 16 != 0
+                ? term.ProposePipelined([payload], cancellationToken)
+                : term.Propose(payload, cancellationToken));
             Checker.Acknowledged(process.Id, index, new RaftEntry(term.Number, EntryKind.Data, payload));
             if (Publishes)
             {

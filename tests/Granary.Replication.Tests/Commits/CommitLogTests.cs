@@ -394,6 +394,56 @@ public sealed class CommitLogTests : IDisposable
         Assert.Equal(first + 1, again.Term);
     }
 
+    [Fact]
+    public async Task Overlapping_groups_become_visible_in_order_and_a_failure_fails_all_later_ones()
+    {
+        var records = new DistantRecords();
+        using var log = CommitLog.Open(records, _replica, new CommitLogOptions(), NullLogger.Instance);
+        var (first, firstFlush) = (log.Append(Puts(1, "a")), await records.NextFlush());
+        var (second, secondFlush) = (log.Append(Puts(1, "b")), await records.NextFlush());
+        var fence = log.Fence(new WriteOrigin(1, 1, log.Term));
+        var (third, thirdFlush) = (log.Append(Puts(1, "c")), await records.NextFlush());
+
+        thirdFlush.SetResult();
+        firstFlush.SetResult();
+        Assert.Equal(AppendOutcome.Committed, await first);
+        secondFlush.SetException(new LogFailedException("the test", new IOException()));
+
+        foreach (var later in (Task[])[second, fence, third])
+        {
+            Assert.Equal(EtcdError.Timeout, (await Assert.ThrowsAsync<EtcdException>(() => later)).Error);
+        }
+
+        Assert.Equal(2, _replica.State.Revision);
+    }
+
+    [Fact]
+    public async Task A_quota_counts_each_group_in_flight_once()
+    {
+        var records = new DistantRecords();
+        using var log = CommitLog.Open(records, _replica, new CommitLogOptions(), NullLogger.Instance);
+        var quota = new Protos.Admin.Limit { Prefix = ByteString.CopyFromUtf8("k"), MaxKeys = 3 };
+        await Flushed(log.Administer(new LimitRecord(quota), Caller.Server));
+        _replica.Quotas.Count(TestContext.Current.CancellationToken);
+
+        var (fitting, flush) = (log.Append(Puts(2, "ka")), await records.NextFlush());
+        var exceeding = log.Append(Puts(2, "kb"));
+        var (other, otherFlush) = (log.Append(Puts(1, "other")), await records.NextFlush());
+        flush.SetResult();
+        otherFlush.SetResult();
+
+        Assert.Equal([AppendOutcome.Committed, AppendOutcome.Conflict], await Task.WhenAll(fitting, exceeding));
+        await other;
+        await Flushed(log.Append(Puts(1, "kc")));
+        Assert.Equal(5, _replica.State.Revision);
+
+        async Task Flushed(Task append)
+        {
+            (await records.NextFlush()).SetResult();
+            await append;
+        }
+    }
+
     private DiskCapacity Capacity => _replica.State.Revision >= _fullFrom ? DiskCapacity.Compactions : _room;
 
     private SegmentLogOptions Options => new() { Directory = _directory.Path, SegmentBytes = 16 << 10, MaxRecordBytes = 8 << 10 };

@@ -1,0 +1,92 @@
+using System.Diagnostics;
+using Granary.Replication.Raft.Startup;
+using Granary.Replication.Raft.Storage;
+using Granary.Replication.Raft.Transport;
+
+namespace Granary.Replication.Raft.Library;
+
+/// <summary>Sends new entries to one voter while earlier requests are still in flight. It is thread-safe.</summary>
+/// <remarks>After a failed or rejected request it sends nothing, until a round of the library has reached the voter.</remarks>
+internal sealed class AppendWindow(ulong member, PeerLink link, RaftLog log, MemberProgress progress, RaftOptions options)
+{
+    private const int MinRequests = 2;
+    private const int MaxRequests = 24;
+
+    // A response that takes this many round trips has waited for the voter's disk, so fewer and larger requests serve that voter better.
+    private const double CongestedRoundTrips = 2;
+
+    private readonly Lock _gate = new();
+    private volatile Task _latest = Task.CompletedTask;
+    private long _term;
+
+    // The last entry that was sent; 0 while it is unknown what the voter has.
+    private long _sent;
+    private int _requests;
+    private long _bytes;
+    private int _limit = MaxRequests;
+
+    /// <summary>Completes when the latest request has an outcome. It does not fail.</summary>
+    public Task Latest => _latest;
+
+    /// <summary>Records that the voter has accepted the log up to an index in a round.</summary>
+    public void OnAccepted(long term, long index)
+    {
+        lock (_gate)
+        {
+            if ((term, index).CompareTo((_term, _sent)) > 0)
+            {
+                (_term, _sent) = (term, index);
+            }
+        }
+    }
+
+    /// <summary>Sends the entries that the voter lacks, as far as the window allows. Each response makes space for the rest.</summary>
+    public void Send(long term, Func<Task> onAccepted, CancellationToken lost)
+    {
+        lock (_gate)
+        {
+            while (_term == term && _sent > 0 && _requests < _limit && _bytes < options.MaxBatchBytes
+                && log.TermAt(_sent) is { } previousTerm
+                && log.Read(_sent + 1, long.MaxValue, options.MaxBatchBytes).Entries is [_, ..] entries)
+            {
+                var end = _sent + entries.Count;
+                var request = new RaftRequest.Append(options.MemberId, term, _sent, previousTerm, entries, Math.Min(log.CommitIndex, end))
+                {
+                    IsPipelined = true,
+                };
+
+                // Checked after the reads, because the token is canceled before the log accepts the entries of a later leader.
+                if (lost.IsCancellationRequested)
+                {
+                    return;
+                }
+
+                (_sent, _requests, _bytes) = (end, _requests + 1, _bytes + request.PayloadBytes);
+                _latest = Exchange(request, onAccepted, lost);
+            }
+        }
+    }
+
+    private async Task Exchange(RaftRequest.Append request, Func<Task> onAccepted, CancellationToken lost)
+    {
+        var start = Stopwatch.GetTimestamp();
+        var response = link.Send(request, lost);
+        await ((Task)response).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing | ConfigureAwaitOptions.ForceYielding);
+        var isAccepted = response.IsCompletedSuccessfully && (await response).IsAccepted;
+        var isCongested = Stopwatch.GetElapsedTime(start) > CongestedRoundTrips * progress.RoundTripOf(member);
+        lock (_gate)
+        {
+            (_requests, _bytes) = (_requests - 1, _bytes - request.PayloadBytes);
+            _limit = Math.Clamp(_limit + (isCongested ? -1 : 1), MinRequests, MaxRequests);
+            _sent = isAccepted || _term != request.Term ? _sent : 0;
+        }
+
+        if (isAccepted)
+        {
+            Send(request.Term, onAccepted, lost);
+
+            // Not awaited, so that the rounds do not wait for this member's disk. It fails only if the term or the log has.
+            _ = onAccepted();
+        }
+    }
+}
