@@ -8,7 +8,10 @@ namespace Granary.Settings;
 /// </summary>
 internal static class ProcessLimits
 {
-    // The store keeps 512 files open, the program itself some 250, and there is the log.
+    private const int MinStoreFiles = 512;
+    private const int MaxStoreFiles = 16384;
+
+    // The store keeps at least 512 files open, the program itself some 250, and there is the log.
     private const long OwnFiles = 800;
 
     // The rest is for connections.
@@ -25,8 +28,12 @@ internal static class ProcessLimits
     public static long OpenFiles => SystemLimits.OpenFiles is not SystemLimits.Unlimited and var files ? files : 0;
 
     /// <summary>The number of file descriptors that remain for connections.</summary>
-    public static int FilesForConnections =>
-        OpenFiles is > 0 and var files ? (int)Math.Clamp(files - OwnFiles, 1, int.MaxValue) : int.MaxValue;
+    public static int FilesForConnections => OpenFiles is > 0 and var files
+        ? (int)Math.Clamp(files - OwnFiles - (FilesForStore - MinStoreFiles), 1, int.MaxValue)
+        : int.MaxValue;
+
+    /// <summary>The number of files that the store may keep open.</summary>
+    public static int FilesForStore => (int)Math.Clamp(OpenFiles / 8, MinStoreFiles, MaxStoreFiles);
 
     /// <summary>Describes the insufficient limit and how to raise it; null if all limits are sufficient.</summary>
     public static string? Shortage()

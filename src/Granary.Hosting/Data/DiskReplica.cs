@@ -22,6 +22,7 @@ internal sealed class DiskReplica(ServerOptions options, DataDirectory directory
     private RocksStore? _store;
     private DiskSpace? _space;
     private CacheGrowth? _caches;
+    private BlobUpkeep? _blobs;
 
     /// <summary>The replica, once it is open.</summary>
     public Replica? Replica { get; private set; }
@@ -48,7 +49,13 @@ internal sealed class DiskReplica(ServerOptions options, DataDirectory directory
     public IStore OpenStore()
     {
         // A new store has nothing to verify before it is compacted.
-        _storeOptions = new RocksStoreOptions { Directory = directory.Store, MemoryBytes = options.StoreMemoryBytes, CompactsImmediately = !RocksStore.IsIn(directory.Store) };
+        _storeOptions = new RocksStoreOptions
+        {
+            Directory = directory.Store,
+            MemoryBytes = options.StoreMemoryBytes,
+            MaxOpenFiles = ProcessLimits.FilesForStore,
+            CompactsImmediately = !RocksStore.IsIn(directory.Store),
+        };
         return _store = new RocksStore(_storeOptions);
     }
 
@@ -75,11 +82,21 @@ internal sealed class DiskReplica(ServerOptions options, DataDirectory directory
         return Replica;
     }
 
+    /// <summary>Starts the upkeep of blob files, once the store is verified. A later call replaces the condition.</summary>
+    /// <param name="mayUseBlobFiles">Returns false while this member must be able to return to an earlier release.</param>
+    public void KeepBlobFiles(Func<bool> mayUseBlobFiles)
+    {
+        _blobs?.Dispose();
+        _store!.HasSpaceFor = _space!.HasSpaceToRewrite;
+        _blobs = new BlobUpkeep(_store, () => mayUseBlobFiles() && Capacity() == DiskCapacity.Writes, loggers.CreateLogger<BlobUpkeep>());
+    }
+
     public void Dispose()
     {
         // Closing the store while it is still being verified would crash the process in native code.
         Verified.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing).GetAwaiter().GetResult();
         _caches?.Dispose();
+        _blobs?.Dispose();
         Replica?.Dispose();
         _store?.Dispose();
         _lock?.Dispose();

@@ -44,6 +44,9 @@ internal sealed partial class DiskSpace(string directory, IStore store, TimeProv
     /// <summary>Whether a temporary file may grow without causing writes to be rejected.</summary>
     public bool HasSpaceForTemporary() => CanRewrite(SpareBytes - TemporaryMarginBytes);
 
+    /// <summary>Whether the store may write so many bytes before it deletes the files that they replace.</summary>
+    public bool HasSpaceToRewrite(long bytes) => SpareBytes >= bytes;
+
     // The free space beyond the reserve for the log and for flushes.
     private long SpareBytes => DiskLogFiles.FreeBytes(directory) - SegmentLogOptions.ReservedDiskBytes - store.UnflushedBytes;
 

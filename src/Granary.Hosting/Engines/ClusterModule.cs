@@ -116,6 +116,7 @@ internal abstract class ClusterModule(ServerContext server) : EngineModule(serve
     {
         var replica = disk.Replica ?? disk.OpenReplica(Server.Diagnostics.Meters, cancellationToken);
         await disk.Verified;
+        disk.KeepBlobFiles(() => engine.Members.Version >= ClusterVersion.BlobFiles);
         var roles = resources.Add(new RoleLoop(engine, replica, Options.Times, log with { Capacity = disk.Capacity }, Loggers));
         engine.ReplicaSource.CatchUp(roles.Follower, cancellationToken);
         _opened = (engine, roles, tls);

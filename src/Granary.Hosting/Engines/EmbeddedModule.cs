@@ -86,6 +86,7 @@ internal sealed class EmbeddedModule(ServerContext server) : SingleServerModule(
         var records = resources.Add(SegmentLog.Open(sizes, replay.AppliedIndex, replay.Apply, logger));
         replay.Publish();
         await disk.Verified;
+        disk.KeepBlobFiles(static () => true);
         return (replay.Replica, records);
     }
 }

@@ -18,6 +18,9 @@ public static class ClusterVersion
     /// <summary>Adds external identities to the caller of a grain.</summary>
     public const int ExternalIdentities = 3;
 
+    /// <summary>Lets a member use blob files, after which it cannot return to an earlier release.</summary>
+    public const int BlobFiles = 3;
+
     /// <summary>The highest version that this release supports. Only the tests of rolling upgrades set it, to emulate the next release.</summary>
     public static int Supported { get; internal set; } = WriteOrigins;
 

@@ -250,6 +250,7 @@ public sealed class Replica : IDisposable
     }
 
     /// <summary>Reclaims the disk space of deleted entries in some families, concurrently with requests. Slow.</summary>
+    /// <remarks>With all families it is a defragmentation, which leaves no garbage.</remarks>
     public void Reclaim(params ReadOnlySpan<Family> families)
     {
         Metrics.RunningReclaims.Add(1);
@@ -261,7 +262,7 @@ public sealed class Replica : IDisposable
             Refresh();
             foreach (var family in families)
             {
-                _store.Reclaim(family);
+                _store.Reclaim(family, isThorough: families.Length == Families.All.Length);
             }
         }
         finally

@@ -29,8 +29,10 @@ public interface IStore : IDisposable
     void Flush();
 
     /// <summary>Reclaims the disk space of the family's deleted entries. Slow, but does not block readers or writers.</summary>
+    /// <param name="family">The family.</param>
+    /// <param name="isThorough">Whether files with little garbage are rewritten too.</param>
     /// <exception cref="IOException">Not all of the space could be reclaimed; the data is unchanged.</exception>
-    void Reclaim(Family family);
+    void Reclaim(Family family, bool isThorough = false);
 
     /// <summary>The store's size in bytes; never 0.</summary>
     long SizeBytes { get; }

@@ -38,7 +38,7 @@ internal sealed class FillingStore : IStore
         _store.Flush();
     }
 
-    public void Reclaim(Family family) => _store.Reclaim(family);
+    public void Reclaim(Family family, bool isThorough = false) => _store.Reclaim(family, isThorough);
 
     public void Dispose() => _store.Dispose();
 

@@ -181,7 +181,7 @@ public sealed class LaggingStore : IStore
         _store.Flush();
     }
 
-    public void Reclaim(Family family) => _store.Reclaim(family);
+    public void Reclaim(Family family, bool isThorough = false) => _store.Reclaim(family, isThorough);
 
     public void Dispose()
     {

@@ -81,7 +81,7 @@ public sealed class MemoryStore : IStore
         // Nothing here outlives the process.
     }
 
-    public void Reclaim(Family family)
+    public void Reclaim(Family family, bool isThorough = false)
     {
         // Deleted entries are already garbage.
     }

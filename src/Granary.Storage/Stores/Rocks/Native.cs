@@ -308,4 +308,31 @@ internal static unsafe partial class Native
 
     [LibraryImport(Library)]
     public static partial void rocksdb_block_based_options_set_partition_filters(nint table, byte value);
+
+    [LibraryImport(Library)]
+    public static partial nint rocksdb_create_column_family(nint database, nint options, byte* name, byte** error);
+
+    [LibraryImport(Library)]
+    public static partial void rocksdb_options_set_advise_random_on_open(nint options, byte value);
+
+    [LibraryImport(Library)]
+    public static partial void rocksdb_options_set_enable_blob_files(nint options, byte value);
+
+    [LibraryImport(Library)]
+    public static partial void rocksdb_options_set_min_blob_size(nint options, ulong bytes);
+
+    [LibraryImport(Library)]
+    public static partial void rocksdb_options_set_blob_file_size(nint options, ulong bytes);
+
+    [LibraryImport(Library)]
+    public static partial void rocksdb_options_set_blob_compression_type(nint options, int type);
+
+    [LibraryImport(Library)]
+    public static partial void rocksdb_readoptions_set_allow_unprepared_value(nint options, byte value);
+
+    [LibraryImport(Library)]
+    public static partial void rocksdb_compactoptions_set_blob_garbage_collection_policy(nint options, int policy);
+
+    [LibraryImport(Library)]
+    public static partial void rocksdb_compactoptions_set_blob_garbage_collection_age_cutoff(nint options, double share);
 }

@@ -1,5 +1,6 @@
 using System.Runtime.InteropServices;
 using Granary.Mvcc.Evaluation;
+using Granary.Storage.Binary;
 
 namespace Granary.Storage.Stores.Rocks;
 
@@ -12,7 +13,8 @@ internal sealed unsafe class RocksCursor : IStoreCursor
     // For bulk scans.
     private const int ReadaheadBytes = 1 << 20;
 
-    private readonly RocksStore _store;
+    private readonly RocksView _view;
+    private readonly Family _family;
     private readonly byte[] _start;
 
     // RocksDB keeps a pointer to the bound for as long as the iterator lives.
@@ -20,16 +22,19 @@ internal sealed unsafe class RocksCursor : IStoreCursor
     private readonly nint _options;
     private readonly nint _iterator;
 
+    // The current value, if it is in a blob file and has been asked for. Null if the iterator reads such values itself.
+    private readonly ByteWriter? _blob;
+
     // The key at which to resume.
     private byte[]? _pausedAt;
     private bool _started;
     private bool _disposed;
 
-    public RocksCursor(RocksStore store, nint family, nint snapshot, byte[] start, byte[]? end, bool once)
+    public RocksCursor(RocksStore store, RocksView view, Family family, byte[] start, byte[]? end, bool once)
     {
-        _store = store;
+        (_view, _family) = (view.Hold(), family);
         _start = start;
-        _options = OptionsOf(snapshot);
+        _options = OptionsOf(view.Handle);
         Native.rocksdb_readoptions_set_max_skippable_internal_keys(_options, (ulong)store.EntriesPerPause);
         if (once)
         {
@@ -41,13 +46,20 @@ internal sealed unsafe class RocksCursor : IStoreCursor
             Native.rocksdb_readoptions_set_auto_readahead_size(_options, 1);
         }
 
+        // The value cache is much faster than a blob file, and a count needs no value at all.
+        if (!once && family == RocksStore.CachedFamily && store is { UsesBlobFiles: true, Cache: not null })
+        {
+            Native.rocksdb_readoptions_set_allow_unprepared_value(_options, 1);
+            _blob = new ByteWriter();
+        }
+
         if (end is not null)
         {
             _end = GCHandle.Alloc(end, GCHandleType.Pinned);
             Native.rocksdb_readoptions_set_iterate_upper_bound(_options, (byte*)_end.AddrOfPinnedObject(), (nuint)end.Length);
         }
 
-        _iterator = Native.rocksdb_create_iterator_cf(store.Handle, _options, family);
+        _iterator = Native.rocksdb_create_iterator_cf(store.Handle, _options, store.HandleOf(family));
     }
 
     public ReadOnlySpan<byte> Key
@@ -66,7 +78,7 @@ internal sealed unsafe class RocksCursor : IStoreCursor
         {
             nuint bytes;
             var value = Native.rocksdb_iter_value(_iterator, &bytes);
-            return new ReadOnlySpan<byte>(value, (int)bytes);
+            return bytes == 0 && _blob is not null ? ReadBlob(_blob) : new ReadOnlySpan<byte>(value, (int)bytes);
         }
     }
 
@@ -111,7 +123,7 @@ internal sealed unsafe class RocksCursor : IStoreCursor
             _end.Free();
         }
 
-        _store.Leave();
+        _view.Release();
     }
 
     /// <summary>Creates native read options for a snapshot. The caller must destroy them.</summary>
@@ -122,8 +134,23 @@ internal sealed unsafe class RocksCursor : IStoreCursor
         return options;
     }
 
+    private ReadOnlySpan<byte> ReadBlob(ByteWriter blob)
+    {
+        if (blob.Written.IsEmpty)
+        {
+            _view.Read(_family, Key, blob, static (value, blob) =>
+            {
+                blob.Bytes(value);
+                return blob;
+            });
+        }
+
+        return blob.Written;
+    }
+
     private CursorMove Move()
     {
+        _blob?.Clear();
         _pausedAt = null;
         if (Native.rocksdb_iter_valid(_iterator) != 0)
         {

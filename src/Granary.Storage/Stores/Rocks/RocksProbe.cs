@@ -8,7 +8,7 @@ namespace Granary.Storage.Stores.Rocks;
 /// that every format has, and because that keeps the cost independent of the amount of data.
 /// </summary>
 /// <param name="MetaValue">The value of the requested key in <see cref="Family.Meta"/>; null if it has none.</param>
-/// <param name="UnknownFamilies">The column families that are not a <see cref="Family"/>.</param>
+/// <param name="UnknownFamilies">The column families that this release does not know.</param>
 internal sealed unsafe record RocksProbe(byte[]? MetaValue, IReadOnlyList<string> UnknownFamilies)
 {
     // With no limit, RocksDB starts threads that open every table file in advance.
@@ -23,7 +23,8 @@ internal sealed unsafe record RocksProbe(byte[]? MetaValue, IReadOnlyList<string
         {
             Native.rocksdb_options_set_max_open_files(options, MaxOpenFiles);
             Native.rocksdb_options_set_stats_dump_period_sec(options, 0);
-            return new RocksProbe(ReadMeta(options, path, metaKey), [.. ListFamilies(options, path).Except(Families.All.Select(RocksSetup.NameOf))]);
+            var known = Families.All.Select(RocksSetup.NameOf).Append(BlobFiles.Marker);
+            return new RocksProbe(ReadMeta(options, path, metaKey), [.. ListFamilies(directory).Except(known)]);
         }
         catch (RocksException exception)
         {
@@ -36,11 +37,16 @@ internal sealed unsafe record RocksProbe(byte[]? MetaValue, IReadOnlyList<string
         }
     }
 
-    private static string[] ListFamilies(nint options, byte* path)
+    /// <exception cref="RocksException">The database's manifest cannot be read.</exception>
+    public static string[] ListFamilies(string directory)
     {
+        var options = Native.rocksdb_options_create();
+        var path = Utf8StringMarshaller.ConvertToUnmanaged(directory);
         byte* error = null;
         nuint count = 0;
         var list = Native.rocksdb_list_column_families(options, path, &count, &error);
+        Utf8StringMarshaller.Free(path);
+        Native.rocksdb_options_destroy(options);
         var names = new string[count];
         for (var i = 0; i < names.Length; i++)
         {

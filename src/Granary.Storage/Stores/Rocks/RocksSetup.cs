@@ -28,15 +28,17 @@ internal sealed unsafe class RocksSetup : IDisposable
 
     private readonly RocksStoreOptions _options;
     private readonly nint _cache;
+    private readonly bool _usesBlobFiles;
     private readonly nint _database;
     private readonly nint[] _families;
 
-    public RocksSetup(RocksStoreOptions options, nint blockCache)
+    public RocksSetup(RocksStoreOptions options, nint blockCache, bool usesBlobFiles)
     {
         _options = options;
         _cache = blockCache;
+        _usesBlobFiles = usesBlobFiles;
         _database = Database();
-        _families = [.. Families.All.Select(OfFamily)];
+        _families = [.. Families.All.Select(OfFamily), .. usesBlobFiles ? [OfFamily(Family.Meta)] : Array.Empty<nint>()];
     }
 
     /// <summary>Opens the database.</summary>
@@ -44,7 +46,8 @@ internal sealed unsafe class RocksSetup : IDisposable
     /// <exception cref="RocksException">The database cannot be opened.</exception>
     public (nint Database, nint[] Families) Open()
     {
-        var names = Families.All.Select(static family => (nint)Utf8StringMarshaller.ConvertToUnmanaged(NameOf(family))).ToArray();
+        var names = Families.All.Select(NameOf).Append(BlobFiles.Marker).Take(_families.Length)
+            .Select(static name => (nint)Utf8StringMarshaller.ConvertToUnmanaged(name)).ToArray();
         var path = Utf8StringMarshaller.ConvertToUnmanaged(_options.Directory);
         var handles = new nint[names.Length];
         byte* error = null;
@@ -81,13 +84,16 @@ internal sealed unsafe class RocksSetup : IDisposable
         Native.rocksdb_options_set_create_if_missing(database, 1);
         Native.rocksdb_options_set_create_missing_column_families(database, 1);
         Native.rocksdb_options_set_db_write_buffer_size(database, (nuint)_options.MemtableBytes);
-        Native.rocksdb_options_set_max_open_files(database, 512);
+        Native.rocksdb_options_set_max_open_files(database, _options.MaxOpenFiles);
         Native.rocksdb_options_set_keep_log_file_num(database, 2);
         Native.rocksdb_options_set_stats_dump_period_sec(database, 0);
         Native.rocksdb_options_set_info_log_level(database, WarningsOnly);
         Native.rocksdb_options_set_atomic_flush(database, 1);
         Native.rocksdb_options_set_max_background_jobs(database, 2);
         Native.rocksdb_options_set_bytes_per_sync(database, SyncBytes);
+
+        // A scan reads each blob file from front to back, and relies on the system to read ahead.
+        Native.rocksdb_options_set_advise_random_on_open(database, 0);
 
         // There is only one writer, and insert hints (start at the previous key's position) work only without concurrent writes.
         Native.rocksdb_options_set_allow_concurrent_memtable_write(database, 0);
@@ -112,6 +118,14 @@ internal sealed unsafe class RocksSetup : IDisposable
         if (family is Family.History)
         {
             Native.rocksdb_options_set_level0_file_num_compaction_trigger(options, HistoryFilesOnTop);
+        }
+
+        if (BlobFiles.Families.Contains(family))
+        {
+            Native.rocksdb_options_set_enable_blob_files(options, _usesBlobFiles ? (byte)1 : (byte)0);
+            Native.rocksdb_options_set_min_blob_size(options, BlobFiles.MinValueBytes);
+            Native.rocksdb_options_set_blob_file_size(options, BlobFiles.MaxFileBytes);
+            Native.rocksdb_options_set_blob_compression_type(options, Lz4);
         }
 
         var table = Table(family);

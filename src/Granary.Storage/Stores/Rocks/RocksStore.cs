@@ -7,11 +7,8 @@ namespace Granary.Storage.Stores.Rocks;
 /// A store in RocksDB with the write-ahead log disabled: the commit log is the only log. A crash loses unflushed writes, back to the same point in all
 /// families (atomic flush), and replaying the log restores them.
 /// </summary>
-public sealed unsafe class RocksStore : IStore
+public sealed unsafe partial class RocksStore : IStore
 {
-    // Everything is rewritten, but no file twice.
-    private const byte ForceBottommostLevel = 3;
-
     /// <summary>The family that serves point lookups: one for each write and each single-key range request.</summary>
     internal const Family CachedFamily = Family.Latest;
 
@@ -21,9 +18,6 @@ public sealed unsafe class RocksStore : IStore
     private readonly string _directory;
     private readonly bool _isReadOnly;
     private readonly bool _compactsImmediately;
-
-    // Held while files are rewritten.
-    private readonly Lock _reclaiming = new();
 
     // Held while memtables are flushed.
     private readonly Lock _flushing = new();
@@ -49,9 +43,10 @@ public sealed unsafe class RocksStore : IStore
 
         _compactsImmediately = options.CompactsImmediately;
         _caches = new StoreCaches(options);
-        using var setup = new RocksSetup(options, _caches.Blocks);
         try
         {
+            _usesBlobFiles = IsIn(_directory) && RocksProbe.ListFamilies(_directory).Contains(BlobFiles.Marker);
+            using var setup = new RocksSetup(options, _caches.Blocks, _usesBlobFiles);
             (Handle, _handles) = setup.Open();
         }
         catch (RocksException exception)
@@ -77,7 +72,9 @@ public sealed unsafe class RocksStore : IStore
     /// <summary>The number of skipped entries after which a cursor pauses.</summary>
     internal int EntriesPerPause { get; }
 
-    public long SizeBytes => Using(() => Math.Max(4096, Sum("rocksdb.live-sst-files-size"u8) + UnflushedBytes));
+    // Without the garbage in blob files, which no request of a client could remove.
+    public long SizeBytes => Using(() => Math.Max(4096,
+        Sum("rocksdb.live-sst-files-size"u8) + BlobFiles.Families.Sum(family => BlobsOf(family).LiveBytes) + UnflushedBytes));
 
     public long UnflushedBytes => Using(() => Sum("rocksdb.cur-size-all-mem-tables"u8));
 
@@ -100,7 +97,7 @@ public sealed unsafe class RocksStore : IStore
     });
 
     /// <summary>Reads every block of every file and checks its checksum.</summary>
-    /// <exception cref="StoreDamagedException">A checksum does not match. The message names the file.</exception>
+    /// <exception cref="StoreDamagedException">A checksum does not match. The message names a damaged table file.</exception>
     public void Verify()
     {
         Enter();
@@ -109,6 +106,17 @@ public sealed unsafe class RocksStore : IStore
             byte* error = null;
             Native.rocksdb_verify_checksum(Handle, &error);
             RocksException.ThrowIf(error);
+
+            // That call skips blob files.
+            using var snapshot = Snapshot();
+            foreach (var family in BlobFiles.Families.Where(family => BlobsOf(family).Count > 0))
+            {
+                using var cursor = snapshot.ScanOnce(family);
+                while (cursor.MoveNext())
+                {
+                    // Each move reads a value and checks its checksum.
+                }
+            }
         }
         catch (RocksException exception)
         {
@@ -123,20 +131,23 @@ public sealed unsafe class RocksStore : IStore
     /// <summary>Enables background RocksDB compactions, if <see cref="RocksStoreOptions.CompactsImmediately"/> is off.</summary>
     public void BeginCompactions()
     {
-        if (_compactsImmediately)
+        if (!_compactsImmediately)
         {
-            return;
+            SetOption(Families.All, "disable_auto_compactions"u8, "false"u8);
         }
+    }
 
+    private void SetOption(IEnumerable<Family> families, ReadOnlySpan<byte> option, ReadOnlySpan<byte> setting)
+    {
         Enter();
         try
         {
-            fixed (byte* name = "disable_auto_compactions"u8, value = "false"u8)
+            fixed (byte* name = option, value = setting)
             {
-                foreach (var family in _handles)
+                foreach (var family in families)
                 {
                     byte* error = null;
-                    Native.rocksdb_set_options_cf(Handle, family, 1, &name, &value, &error);
+                    Native.rocksdb_set_options_cf(Handle, HandleOf(family), 1, &name, &value, &error);
                     RocksException.ThrowIf(error);
                 }
             }
@@ -207,30 +218,6 @@ public sealed unsafe class RocksStore : IStore
         }
     }
 
-    public void Reclaim(Family family)
-    {
-        using var reclaiming = _reclaiming.EnterScope();
-        Enter();
-        var options = Native.rocksdb_compactoptions_create();
-        try
-        {
-            // Include the last level: an automatic RocksDB compaction may have moved entries there that a snapshot still pinned.
-            Native.rocksdb_compactoptions_set_bottommost_level_compaction(options, ForceBottommostLevel);
-            var errors = BackgroundErrors;
-            Native.rocksdb_compact_range_cf_opt(Handle, _handles[(int)family], options, null, 0, null, 0);
-            if (BackgroundErrors > errors)
-            {
-                // The compaction call does not report errors itself.
-                throw new IOException($"Could not rewrite all files of the store in {_directory}: the disk may be full; see the file LOG in that directory.");
-            }
-        }
-        finally
-        {
-            Native.rocksdb_compactoptions_destroy(options);
-            Leave();
-        }
-    }
-
     public void Dispose()
     {
         lock (_closing)
@@ -268,8 +255,6 @@ public sealed unsafe class RocksStore : IStore
             throw new StoreFullException(_directory, exception);
         }
     }
-
-    private long BackgroundErrors => Property("rocksdb.background-errors"u8, Family.Latest);
 
     private long Sum(ReadOnlySpan<byte> property)
     {

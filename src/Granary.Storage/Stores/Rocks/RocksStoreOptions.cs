@@ -17,6 +17,9 @@ public sealed record RocksStoreOptions
     /// <summary>Whether background RocksDB compactions start immediately, or only after <see cref="RocksStore.BeginCompactions"/>.</summary>
     public bool CompactsImmediately { get; init; } = true;
 
+    /// <summary>The number of files that stay open. A scan is slow if it needs more blob files than that.</summary>
+    public int MaxOpenFiles { get; init; } = 512;
+
     /// <summary>The minimum memory budget. With less, RocksDB would write too many small files.</summary>
     public const long MinMemoryBytes = 12 << 20;
 

@@ -9,6 +9,11 @@ internal sealed unsafe class RocksView(RocksStore store, nint snapshot, long upT
     private readonly nint _options = RocksCursor.OptionsOf(snapshot);
     private bool _disposed;
 
+    // The owner and the open cursors.
+    private int _users = 1;
+
+    public nint Handle => snapshot;
+
     public T? Read<TState, T>(Family family, ReadOnlySpan<byte> key, TState state, ValueReader<TState, T> reader)
         where T : class?
     {
@@ -54,17 +59,11 @@ internal sealed unsafe class RocksView(RocksStore store, nint snapshot, long upT
         }
     }
 
-    public IStoreCursor Scan(Family family, ReadOnlySpan<byte> start, byte[]? end)
-    {
-        store.Enter();
-        return new RocksCursor(store, store.HandleOf(family), snapshot, start.ToArray(), end, once: false);
-    }
+    public IStoreCursor Scan(Family family, ReadOnlySpan<byte> start, byte[]? end) =>
+        new RocksCursor(store, this, family, start.ToArray(), end, once: false);
 
-    public IStoreCursor ScanOnce(Family family, ReadOnlySpan<byte> start = default, byte[]? end = null)
-    {
-        store.Enter();
-        return new RocksCursor(store, store.HandleOf(family), snapshot, start.ToArray(), end, once: true);
-    }
+    public IStoreCursor ScanOnce(Family family, ReadOnlySpan<byte> start = default, byte[]? end = null) =>
+        new RocksCursor(store, this, family, start.ToArray(), end, once: true);
 
     public IReadOnlyList<StoreChunk> Chunks(Family family) => store.LiveFiles(family);
 
@@ -73,10 +72,28 @@ internal sealed unsafe class RocksView(RocksStore store, nint snapshot, long upT
         if (!_disposed)
         {
             _disposed = true;
+            Release();
+        }
+    }
+
+    /// <summary>Keeps the snapshot and the database open until <see cref="Release"/>.</summary>
+    /// <exception cref="ObjectDisposedException">The store is closed or closing.</exception>
+    public RocksView Hold()
+    {
+        store.Enter();
+        Interlocked.Increment(ref _users);
+        return this;
+    }
+
+    public void Release()
+    {
+        if (Interlocked.Decrement(ref _users) == 0)
+        {
             Native.rocksdb_readoptions_destroy(_options);
             Native.rocksdb_release_snapshot(store.Handle, snapshot);
-            store.Leave();
         }
+
+        store.Leave();
     }
 
     private ValueCache? CacheOf(Family family) => family == RocksStore.CachedFamily ? store.Cache : null;

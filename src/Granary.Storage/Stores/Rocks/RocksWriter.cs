@@ -12,9 +12,13 @@ internal sealed unsafe class RocksWriter(nint database, nint[] families, ValueCa
     private readonly nint _options = OptionsWithoutLog();
     private nint _batch = Native.rocksdb_writebatch_create();
     private long _writes;
+    private long _largeValueBytes;
 
     /// <summary>The number of the last write. A snapshot taken after reading it includes that write. Thread-safe.</summary>
     public long Writes => Volatile.Read(ref _writes);
+
+    /// <inheritdoc cref="RocksStore.LargeValueBytes"/>
+    public long LargeValueBytes => Interlocked.Read(ref _largeValueBytes);
 
     private long NextWrite => _writes + 1;
 
@@ -45,6 +49,11 @@ internal sealed unsafe class RocksWriter(nint database, nint[] families, ValueCa
     /// <summary>Adds a put to the write in progress. The next two methods add deletions to it.</summary>
     public void Put(Family family, ReadOnlySpan<byte> key, ReadOnlySpan<byte> value)
     {
+        if (value.Length >= BlobFiles.MinValueBytes)
+        {
+            Interlocked.Add(ref _largeValueBytes, value.Length);
+        }
+
         CacheOf(family)?.Put(key, value, NextWrite);
         fixed (byte* k = key, v = value)
         {

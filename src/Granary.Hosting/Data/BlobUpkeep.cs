@@ -1,0 +1,65 @@
+using Granary.Storage.Stores.Rocks;
+using Microsoft.Extensions.Logging;
+
+namespace Granary.Hosting.Data;
+
+/// <summary>Makes a store use blob files once it gets many large values, and collects their garbage, until it is disposed.</summary>
+internal sealed partial class BlobUpkeep : IDisposable
+{
+    // A store with less gains little, and stays readable for earlier releases.
+    private const long MinLargeValueBytes = 32 << 20;
+
+    private const long MinGarbageBytes = 256 << 20;
+
+    private readonly PeriodicTimer _timer = new(TimeSpan.FromSeconds(1));
+
+    /// <param name="store">The store. Closing it aborts a garbage collection, and waits for that.</param>
+    /// <param name="mayUseBlobFiles">Returns whether the store may start to use blob files now.</param>
+    /// <param name="logger">Logs that start, and the first of consecutive failures.</param>
+    public BlobUpkeep(RocksStore store, Func<bool> mayUseBlobFiles, ILogger logger) => _ = Run(store, mayUseBlobFiles, logger);
+
+    public void Dispose() => _timer.Dispose();
+
+    private async Task Run(RocksStore store, Func<bool> mayUseBlobFiles, ILogger logger)
+    {
+        var hasFailed = false;
+        while (await _timer.WaitForNextTickAsync().ConfigureAwait(false))
+        {
+            try
+            {
+                if (!store.UsesBlobFiles && store.LargeValueBytes >= MinLargeValueBytes && mayUseBlobFiles())
+                {
+                    store.UseBlobFiles();
+                    LogStarted(logger);
+                }
+
+                if (store.UsesBlobFiles)
+                {
+                    await Task.Factory.StartNew(
+                        () => store.CollectGarbage(MinGarbageBytes), default, TaskCreationOptions.LongRunning, TaskScheduler.Default);
+                }
+
+                hasFailed = false;
+            }
+            catch (Exception exception) when (exception is IOException or RocksException)
+            {
+                if (!hasFailed)
+                {
+                    LogFailed(logger, exception.Message);
+                }
+
+                hasFailed = true;
+            }
+            catch (ObjectDisposedException)
+            {
+                return;
+            }
+        }
+    }
+
+    [LoggerMessage(1, LogLevel.Information, "Large values are now stored in blob files. Releases without them cannot open this store.")]
+    private static partial void LogStarted(ILogger logger);
+
+    [LoggerMessage(2, LogLevel.Warning, "Could not maintain the store's blob files; the data is unchanged: {Reason}")]
+    private static partial void LogFailed(ILogger logger, string reason);
+}

@@ -1,0 +1,118 @@
+using System.Runtime.InteropServices.Marshalling;
+
+namespace Granary.Storage.Stores.Rocks;
+
+// Rewrites the store's files. RocksDB's own garbage collection stays off: each RocksDB compaction would rewrite a quarter of all blobs.
+public sealed unsafe partial class RocksStore
+{
+    // Everything is rewritten, but no file twice.
+    private const byte ForceBottommostLevel = 3;
+    private const int ForceGarbageCollection = 0;
+
+    // Held while files are rewritten.
+    private readonly Lock _reclaiming = new();
+
+    private volatile bool _usesBlobFiles;
+
+    /// <summary>Whether large values are stored in blob files.</summary>
+    public bool UsesBlobFiles => _usesBlobFiles;
+
+    /// <summary>The bytes of the values that were written since the store was opened, and are large enough for blob files.</summary>
+    public long LargeValueBytes => _writer.LargeValueBytes;
+
+    /// <summary>Stores large values in blob files from now on, for good. Existing values move as their files are rewritten.</summary>
+    /// <exception cref="RocksException">The change could not be stored.</exception>
+    public void UseBlobFiles()
+    {
+        using var reclaiming = _reclaiming.EnterScope();
+        Enter();
+        var options = Native.rocksdb_options_create();
+        var name = Utf8StringMarshaller.ConvertToUnmanaged(BlobFiles.Marker);
+        try
+        {
+            byte* error = null;
+            var marker = Native.rocksdb_create_column_family(Handle, options, name, &error);
+            RocksException.ThrowIf(error);
+            Native.rocksdb_column_family_handle_destroy(marker);
+            _usesBlobFiles = true;
+            SetOption(BlobFiles.Families, "enable_blob_files"u8, "true"u8);
+        }
+        finally
+        {
+            Utf8StringMarshaller.Free(name);
+            Native.rocksdb_options_destroy(options);
+            Leave();
+        }
+    }
+
+    public void Reclaim(Family family, bool isThorough = false)
+    {
+        Rewrite(family, blobShare: 0);
+        CollectGarbage(family, blobs => isThorough ? blobs.GarbageBytes > 0 : blobs.IsWasteful(0));
+    }
+
+    /// <summary>Rewrites the blob files of the families in which much of them is garbage. Slow if there are any.</summary>
+    /// <param name="minGarbageBytes">The garbage that a family may keep in any case.</param>
+    /// <exception cref="IOException">Not all files could be rewritten; the data is unchanged.</exception>
+    public void CollectGarbage(long minGarbageBytes) =>
+        Array.ForEach(BlobFiles.Families, family => CollectGarbage(family, blobs => blobs.IsWasteful(minGarbageBytes)));
+
+    /// <summary>Returns whether the disk has space for so many more bytes. A garbage collection stops if it has not.</summary>
+    public Func<long, bool> HasSpaceFor { get; set; } = static _ => true;
+
+    // Rewritten blobs go to the newest files. So this passes over the files once at most, even if writes keep adding garbage.
+    private void CollectGarbage(Family family, Func<BlobFiles, bool> isDue)
+    {
+        var blobs = BlobsOf(family);
+        for (var left = blobs.Count; left > 0 && isDue(blobs); blobs = BlobsOf(family))
+        {
+            if (!HasSpaceFor(Math.Min(blobs.LiveBytes, (long)(blobs.Count * blobs.StepShare) * BlobFiles.MaxFileBytes)))
+            {
+                throw new IOException($"The disk of {_directory} has too little free space to rewrite the store's blob files.");
+            }
+
+            Rewrite(family, blobs.StepShare);
+            left -= Math.Max(1, (long)(blobs.Count * blobs.StepShare));
+        }
+    }
+
+    private BlobFiles BlobsOf(Family family) => !_usesBlobFiles ? default : Using(() => new BlobFiles(
+        Property("rocksdb.num-blob-files"u8, family),
+        Property("rocksdb.live-blob-file-size"u8, family),
+        Property("rocksdb.live-blob-file-garbage-size"u8, family),
+        Property("rocksdb.live-sst-files-size"u8, family)));
+
+    /// <summary>Rewrites a family's table files, and the given share of its blob files, from the oldest on.</summary>
+    private void Rewrite(Family family, double blobShare)
+    {
+        using var reclaiming = _reclaiming.EnterScope();
+        Enter();
+        var options = Native.rocksdb_compactoptions_create();
+        try
+        {
+            // Include the last level: an automatic RocksDB compaction may have moved entries there that a snapshot still pinned.
+            Native.rocksdb_compactoptions_set_bottommost_level_compaction(options, ForceBottommostLevel);
+            if (blobShare > 0)
+            {
+                Native.rocksdb_compactoptions_set_blob_garbage_collection_policy(options, ForceGarbageCollection);
+                Native.rocksdb_compactoptions_set_blob_garbage_collection_age_cutoff(options, blobShare);
+            }
+
+            var errors = BackgroundErrors;
+            Native.rocksdb_compact_range_cf_opt(Handle, _handles[(int)family], options, null, 0, null, 0);
+            if (BackgroundErrors > errors)
+            {
+                // The compaction call does not report errors itself.
+                throw new IOException(
+                    $"Could not rewrite all files of the store in {_directory}: the disk may be full; see the file LOG in that directory.");
+            }
+        }
+        finally
+        {
+            Native.rocksdb_compactoptions_destroy(options);
+            Leave();
+        }
+    }
+
+    private long BackgroundErrors => Property("rocksdb.background-errors"u8, Family.Latest);
+}
