@@ -90,6 +90,11 @@ internal sealed partial class DeliveryAgent(
 
             foreach (var key in removed)
             {
+                if (_table.RestOf(key) is { } ended)
+                {
+                    LogEnded(services.Logger, $"{ended.Grain}", $"{ended.Stream}");
+                }
+
                 _table.Set(key, null);
             }
 
@@ -211,4 +216,8 @@ internal sealed partial class DeliveryAgent(
 
     [LoggerMessage(4, LogLevel.Warning, "A client has deleted the keys of {Count} stream subscriptions; storing them again.")]
     private static partial void LogRestoring(ILogger logger, int count);
+
+    [LoggerMessage(5, LogLevel.Warning,
+        "The subscription of {Grain} to {Stream} was deleted in a compacted revision. Unless the grain unsubscribed, subscribe it again.")]
+    private static partial void LogEnded(ILogger logger, string grain, string stream);
 }
