@@ -12,6 +12,9 @@ namespace Granary.Hosting.GrpcTransport;
 /// writes.</param>
 internal sealed class HeldBody(IHttpResponseBodyFeature inner, ResponseReservation reservation) : IHttpResponseBodyFeature
 {
+    // Without a size hint, Kestrel would split the body into blocks of 4 KiB.
+    private const int BlockBytes = 64 << 10;
+
     private readonly HoldingWriter _writer = new(inner.Writer, reservation.NewChunks());
 
     public PipeWriter Writer => _writer;
@@ -55,7 +58,7 @@ internal sealed class HeldBody(IHttpResponseBodyFeature inner, ResponseReservati
     {
         foreach (var chunk in chunks.Take())
         {
-            var sending = inner.Writer.WriteAsync(chunk, context.RequestAborted).AsTask();
+            var sending = Write(chunk, context.RequestAborted);
             await LargeResponses.WaitForChunk(sending, context);
             if ((await sending).IsCompleted)
             {
@@ -64,6 +67,21 @@ internal sealed class HeldBody(IHttpResponseBodyFeature inner, ResponseReservati
         }
 
         return true;
+    }
+
+    private async Task<FlushResult> Write(ReadOnlyMemory<byte> chunk, CancellationToken cancellationToken)
+    {
+        FlushResult result = default;
+        while (!chunk.IsEmpty && !result.IsCompleted)
+        {
+            var bytes = Math.Min(chunk.Length, BlockBytes);
+            chunk[..bytes].CopyTo(inner.Writer.GetMemory(bytes));
+            inner.Writer.Advance(bytes);
+            chunk = chunk[bytes..];
+            result = await inner.Writer.FlushAsync(cancellationToken);
+        }
+
+        return result;
     }
 
     private sealed class HoldingWriter(PipeWriter outer, ResponseChunks held) : PipeWriter

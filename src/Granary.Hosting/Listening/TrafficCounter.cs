@@ -83,8 +83,14 @@ internal sealed class TrafficCounter
 
     private sealed class CountedWriter(PipeWriter inner, TrafficCounter traffic) : PipeWriter
     {
+        private const int BulkBytes = 8 << 10;
+        private const int BulkBlockBytes = 32 << 10;
+
         // The shared counter is updated once per flush, because a response is written in many chunks.
         private long _written;
+
+        // The space that is left in the current block.
+        private int _free;
 
         public override bool CanGetUnflushedBytes => inner.CanGetUnflushedBytes;
 
@@ -93,6 +99,7 @@ internal sealed class TrafficCounter
         public override void Advance(int bytes)
         {
             _written += bytes;
+            _free -= bytes;
             inner.Advance(bytes);
         }
 
@@ -110,9 +117,15 @@ internal sealed class TrafficCounter
             return inner.FlushAsync(cancellationToken);
         }
 
-        public override Memory<byte> GetMemory(int sizeHint = 0) => inner.GetMemory(sizeHint);
+        public override Memory<byte> GetMemory(int sizeHint = 0)
+        {
+            // A bulk transfer gets larger blocks than Kestrel's 4 KiB, each of which costs a lock, a pool operation and a socket buffer.
+            var block = inner.GetMemory(_written >= BulkBytes && _free == 0 ? Math.Max(sizeHint, BulkBlockBytes) : sizeHint);
+            _free = block.Length;
+            return block;
+        }
 
-        public override Span<byte> GetSpan(int sizeHint = 0) => inner.GetSpan(sizeHint);
+        public override Span<byte> GetSpan(int sizeHint = 0) => GetMemory(sizeHint).Span;
 
         private void Count()
         {
