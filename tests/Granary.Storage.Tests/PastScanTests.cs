@@ -66,7 +66,7 @@ public sealed class PastScanTests
         new AppliedLog(replica).Write(new TxnRequest { Success = { Enumerable.Range(0, 100).Select(key => Change(key, 4000)) } }, Stop);
         using var view = replica.View();
         using var evaluation = new RangeEvaluation(new RangeRequest(All(revision: 0)) { Limit = limit }, view);
-        Assert.Equal((!isLarge, isLarge), (evaluation.Step(maxEntries: 256), evaluation.IsLargePage));
+        Assert.Equal((!isLarge, isLarge), (evaluation.Step(maxEntries: 256), evaluation.LargePageBytes > 0));
         Assert.True(!isLarge || evaluation.Step(maxEntries: 256));
         Assert.Equal(100, evaluation.Response().Kvs.Count);
     }

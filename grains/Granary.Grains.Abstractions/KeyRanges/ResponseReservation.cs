@@ -25,7 +25,10 @@ public sealed class ResponseReservation : IDisposable
     internal long Bytes;
 
     [NonSerialized]
-    internal bool IsReading;
+    internal int ReadingWeight;
+
+    [NonSerialized]
+    internal bool IsPage;
 
     [NonSerialized]
     internal bool IsDisposed;

@@ -40,7 +40,7 @@ internal sealed class BatchPipeline(List<PendingWrite> waiting, BatchCommitter c
     /// <summary>Completes when no batch is in flight.</summary>
     public Task Drain() => _batches == 0 ? Task.CompletedTask : (_drained ??= new(TaskCreationOptions.RunContinuationsAsynchronously)).Task;
 
-    /// <summary>Starts a batch of the waiting writes that share no key with a batch in flight, or with an earlier write that does.</summary>
+    /// <summary>Starts a batch of the waiting writes that share no key with a batch in flight or with a blocked write.</summary>
     /// <returns>False if the waiting writes must be committed with nothing else in flight.</returns>
     public bool TryStart()
     {

@@ -141,7 +141,7 @@ internal sealed class KeyRangeReaderGrain(Replica replica, ScanSlots slots, KeyR
                     do
                     {
                         cancellationToken.ThrowIfCancellationRequested();
-                        if ((evaluation.IsLargePage && reservation?.TryTake() is false)
+                        if ((evaluation.LargePageBytes is { } expected && reservation?.TryTake(expected) is false)
                             || reservation?.TryGrowTo(evaluation.Bytes) is false)
                         {
                             return null;

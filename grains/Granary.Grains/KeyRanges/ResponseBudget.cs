@@ -8,7 +8,7 @@ namespace Granary.Grains.KeyRanges;
 /// </summary>
 /// <param name="maxBytes">At or above this many bytes, no further large response is admitted. Admitted responses are completed.</param>
 /// <param name="maxReading">The maximum number of responses that are read concurrently. A response's size is known only after it has been
-/// read.</param>
+/// read. A page that is expected to be small beside the budget counts for less.</param>
 /// <param name="maxWaiting">The maximum number of waiting responses. Further ones are rejected.</param>
 public sealed class ResponseBudget(long maxBytes, int maxReading, int maxWaiting = 1000) : IResponseBudget
 {
@@ -17,7 +17,9 @@ public sealed class ResponseBudget(long maxBytes, int maxReading, int maxWaiting
 
     // Arrays of this size are on the large object heap, where they are collected individually and not moved.
     private const int ChunkBytes = 1 << 20;
-    private const int MaxChunks = 32;
+
+    // A page waits for the thread pool much longer than it reads, and is far smaller than an unlimited response may be.
+    private const int PagesPerResponse = 8;
 
     private readonly Lock _gate = new();
     private readonly Stack<byte[]> _chunks = new();
@@ -73,7 +75,7 @@ public sealed class ResponseBudget(long maxBytes, int maxReading, int maxWaiting
     {
         lock (_gate)
         {
-            if (chunk.Length == ChunkBytes && _chunks.Count < MaxChunks)
+            if (chunk.Length == ChunkBytes && _chunks.Count < Math.Max(32, maxBytes / 8 / ChunkBytes))
             {
                 _chunks.Push(chunk);
             }
@@ -84,12 +86,14 @@ public sealed class ResponseBudget(long maxBytes, int maxReading, int maxWaiting
         }
     }
 
-    private bool HasSpace => _bytes < maxBytes && _reading < maxReading;
+    private bool HasSpace => _bytes < maxBytes && _reading < (long)maxReading * PagesPerResponse;
 
-    internal bool TryAdmit(ResponseReservation reservation)
+    internal bool TryAdmit(ResponseReservation reservation, long? expectedBytes = null)
     {
         lock (_gate)
         {
+            reservation.IsPage |= expectedBytes <= maxBytes / maxReading / PagesPerResponse / 4;
+
             // A disposed reservation passes here, and fails when it reports its size.
             if (reservation.Bytes == 0 && !reservation.IsDisposed)
             {
@@ -149,10 +153,10 @@ public sealed class ResponseBudget(long maxBytes, int maxReading, int maxWaiting
     {
         lock (_gate)
         {
-            if (reservation.IsReading)
+            if (reservation.ReadingWeight > 0)
             {
-                reservation.IsReading = false;
-                _reading--;
+                _reading -= reservation.ReadingWeight;
+                reservation.ReadingWeight = 0;
                 AdmitWaiting();
             }
         }
@@ -197,10 +201,11 @@ public sealed class ResponseBudget(long maxBytes, int maxReading, int maxWaiting
 
     private void Admit(ResponseReservation reservation)
     {
-        _reading++;
+        reservation.ReadingWeight = reservation.IsPage ? 1 : PagesPerResponse;
+        _reading += reservation.ReadingWeight;
         _largeCount++;
         _bytes += reservation.Copies * SmallBytes;
-        (reservation.Bytes, reservation.IsReading) = (SmallBytes, true);
+        reservation.Bytes = SmallBytes;
     }
 
     private void CancelWait(LinkedListNode<(ResponseReservation, TaskCompletionSource Admitted)> node, CancellationToken cancellationToken)

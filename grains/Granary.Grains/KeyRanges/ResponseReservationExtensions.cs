@@ -27,7 +27,8 @@ public static class ResponseReservationExtensions
         /// <summary>
         /// Returns true if a large response is admitted now or already was. Otherwise <c>Take</c> waits for admission.
         /// </summary>
-        public bool TryTake() => BudgetOf(reservation).TryAdmit(reservation);
+        /// <param name="expectedBytes">The estimated size of a page; null for any other response.</param>
+        public bool TryTake(long? expectedBytes = null) => BudgetOf(reservation).TryAdmit(reservation, expectedBytes);
 
         /// <summary>Waits until a large response is admitted to the budget.</summary>
         /// <exception cref="EtcdException">Too many responses are already waiting.</exception>

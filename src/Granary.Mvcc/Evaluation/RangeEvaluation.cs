@@ -61,8 +61,8 @@ public sealed class RangeEvaluation : IDisposable
     /// <summary>The approximate memory, in bytes, of the key-values read so far.</summary>
     public long Bytes { get; private set; }
 
-    /// <summary>Whether the request has a limit, and that many key-values like those read so far would exceed a mebibyte.</summary>
-    public bool IsLargePage { get; private set; }
+    /// <summary>The size of a full page of key-values like the first ones; null without a limit, or if that is below a mebibyte.</summary>
+    public long? LargePageBytes { get; private set; }
 
     public static bool HasFilter(RangeRequest request) =>
         (request.MinModRevision | request.MaxModRevision | request.MinCreateRevision | request.MaxCreateRevision) != 0;
@@ -221,7 +221,18 @@ public sealed class RangeEvaluation : IDisposable
     }
 
     // It ends the step once, so that the caller can reserve memory and choose the encoding before most of the page is read.
-    private bool DetectLargePage() => !IsLargePage && (IsLargePage = (double)Bytes * _request.Limit > BytesPerStep * _count);
+    private bool DetectLargePage()
+    {
+        var expected = (long)((double)Bytes * _request.Limit / _count);
+        if (LargePageBytes is not null || expected <= BytesPerStep)
+        {
+            return false;
+        }
+
+        // A sort or a filter reads all key-values, whatever the limit is.
+        LargePageBytes = _fetchLimit == long.MaxValue ? long.MaxValue : expected;
+        return true;
+    }
 
     private bool IsBeyondLimit(long count) => _request.Limit > 0 && count > _request.Limit;
 

@@ -11,7 +11,7 @@ using Granary.Replication.Raft.Wire;
 namespace Granary.Replication.Raft.Network;
 
 /// <summary>
-/// A connection between two members: a preface, the TLS handshake if any, and then messages with a length. 
+/// A connection between two members: a preface, the TLS handshake if any, and then messages with a length.
 /// One thread may send while another receives.
 /// </summary>
 internal sealed class PeerConnection : IDisposable

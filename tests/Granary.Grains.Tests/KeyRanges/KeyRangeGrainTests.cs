@@ -1,8 +1,11 @@
 using System.Collections.Concurrent;
 using System.Diagnostics;
+using Google.Protobuf;
 using Granary.Grains.KeyRanges;
 using Granary.Grains.Tests.Cluster;
 using Granary.Grains.Tracing;
+using Granary.Mvcc.Auth;
+using Granary.Protos;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Time.Testing;
 

@@ -120,4 +120,13 @@ public sealed class ResponseBudgetTests
             Assert.All(calls, static call => Assert.Null(call));
             Assert.Equal((0L, 0), (budget.Bytes, budget.WaitingCount));
         }, iter: 2000);
+
+    [Theory]
+    [InlineData(4, 8)]
+    [InlineData(400, 1)]
+    public void Several_pages_are_read_at_a_time_unless_they_are_huge(int mebibytes, int admitted)
+    {
+        var budget = new ResponseBudget(1000 * Small, maxReading: 1);
+        Assert.Equal(admitted, Enumerable.Range(0, 20).Count(_ => new ResponseReservation(budget).TryTake(mebibytes * Small)));
+    }
 }
