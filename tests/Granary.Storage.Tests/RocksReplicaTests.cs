@@ -10,61 +10,73 @@ public sealed class RocksReplicaTests() : ReplicaTests(onDisk: true)
 {
     [Fact]
     public void A_crash_at_any_point_and_a_replay_from_the_applied_index_make_the_same_replica() =>
-        Gen.Select(RandomRequests.Write.Array[3, 30], Gen.Int[0, 29], Gen.Int[0, 29], Gen.Long[2, 20], ListedDeletions).Sample((writes, flushAt, crashAt, compactTo, listedDeletions) =>
+        Gen.Select(RandomRequests.Write.Array[3, 30], Gen.Int[0, 29], Gen.Int[0, 29], Gen.Long[2, 20], ListedDeletions)
+            .Sample(CrashAndReplay, iter: 60, threads: 2);
+
+    [Fact]
+    public void A_compaction_at_a_bulk_deletion_leaves_the_same_events_before_and_after_its_cleanup() => CrashAndReplay(
+        [
+            new PutRequest { Key = ByteString.CopyFromUtf8("a"), Value = ByteString.CopyFrom(new byte[1100]) },
+            new DeleteRangeRequest { Key = ByteString.CopyFromUtf8("a"), RangeEnd = ByteString.CopyFromUtf8("b") },
+            new PutRequest { Key = ByteString.CopyFromUtf8("b") },
+        ],
+        flushAt: 29, crashAt: 0, compactTo: 3, listedDeletions: 0);
+
+    private static void CrashAndReplay(IMessage[] writes, int flushAt, int crashAt, long compactTo, int listedDeletions)
+    {
+        using var place = new StorePlace(onDisk: true);
+        using var copy = new StorePlace(onDisk: true);
+        using var replica = new Replica(place.Open());
+        var history = new History(replica, listedDeletions);
+        var compaction = new PhysicalCompaction(replica, 2);
+        for (var i = 0; i < writes.Length; i++)
         {
-            using var place = new StorePlace(onDisk: true);
-            using var copy = new StorePlace(onDisk: true);
-            using var replica = new Replica(place.Open());
-            var history = new History(replica, listedDeletions);
-            var compaction = new PhysicalCompaction(replica, 2);
-            for (var i = 0; i < writes.Length; i++)
+            history.Write(writes[i]);
+            ApplyDeferred(replica, i % 2);
+            if (i % 5 == 2)
             {
-                history.Write(writes[i]);
-                ApplyDeferred(replica, i % 2);
-                if (i % 5 == 2)
-                {
-                    history.Compact(compactTo);
-                    compaction.Step();
-                }
-
-                if (i == flushAt)
-                {
-                    replica.Flush();
-                }
-
-                if (i == crashAt)
-                {
-                    // The files on disk now are what a SIGKILL would leave: the memtables are lost.
-                    CopyFiles(place.StoreDirectory, copy.StoreDirectory);
-                }
+                history.Compact(compactTo);
+                compaction.Step();
             }
 
-            if (!Directory.Exists(copy.StoreDirectory))
+            if (i == flushAt)
             {
+                replica.Flush();
+            }
+
+            if (i == crashAt)
+            {
+                // The files on disk now are what a SIGKILL would leave: the memtables are lost.
                 CopyFiles(place.StoreDirectory, copy.StoreDirectory);
             }
+        }
 
-            using var recovered = new Replica(copy.Open());
-            foreach (var (index, record) in history.Records.Where(entry => entry.Index > recovered.State.AppliedIndex).ToList())
-            {
-                recovered.Apply(index, LogRecord.Decode(record));
-            }
+        if (!Directory.Exists(copy.StoreDirectory))
+        {
+            CopyFiles(place.StoreDirectory, copy.StoreDirectory);
+        }
 
-            if (recovered.HasUnpublished)
-            {
-                recovered.Publish();
-            }
+        using var recovered = new Replica(copy.Open());
+        foreach (var (index, record) in history.Records.Where(entry => entry.Index > recovered.State.AppliedIndex).ToList())
+        {
+            recovered.Apply(index, LogRecord.Decode(record));
+        }
 
-            history.MustReadAlike(recovered);
-            ApplyAllDeferred(replica);
-            ApplyAllDeferred(recovered);
-            var finish = new PhysicalCompaction(recovered, 3);
-            while (!compaction.Step() | !finish.Step())
-            {
-            }
+        if (recovered.HasUnpublished)
+        {
+            recovered.Publish();
+        }
 
-            Assert.Equal(Dump(replica), Dump(recovered));
-        }, iter: 60, threads: 2);
+        history.MustReadAlike(recovered);
+        ApplyAllDeferred(replica);
+        ApplyAllDeferred(recovered);
+        var finish = new PhysicalCompaction(recovered, 3);
+        while (!compaction.Step() | !finish.Step())
+        {
+        }
+
+        Assert.Equal(Dump(replica), Dump(recovered));
+    }
 
     [Fact]
     public void Compaction_gives_the_space_back()

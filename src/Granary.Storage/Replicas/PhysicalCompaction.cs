@@ -79,7 +79,7 @@ public sealed class PhysicalCompaction(Replica replica, int eventsPerStep)
                 batch.Delete(Family.History, _key.Written);
             }
 
-            if (@event.Revision == target && @event.HasPrevious)
+            if (@event.Revision == target && (@event.HasPrevious || @event.HistoryRevision != 0))
             {
                 // The event stays, but the version that it superseded is no longer readable.
                 events.Put(@event.Revision, @event.Sub, @event.IsDelete, @event.ChangedKey.Span, @event.PreviousModRevision, []);
