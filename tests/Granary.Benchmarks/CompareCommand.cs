@@ -61,7 +61,7 @@ internal static class CompareCommand
     public static Command CreateScale()
     {
         var rounds = RoundsOption();
-        return MeasuringCommand.Create("scale", "Measure how idle watchers and ten million keys affect Granary's puts.", [rounds], (parsed, quick, report, cancellationToken) =>
+        return MeasuringCommand.Create("scale", "Measure how idle watchers and two million keys affect Granary's puts.", [rounds], (parsed, quick, report, cancellationToken) =>
             new ScaleComparison(Options(quick, parsed.GetValue(rounds)), report).Run(cancellationToken));
     }
 

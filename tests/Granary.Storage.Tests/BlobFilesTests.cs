@@ -77,6 +77,24 @@ public sealed class BlobFilesTests : IDisposable
     }
 
     [Fact]
+    public void A_nearly_full_disk_gets_less_garbage_back_in_smaller_steps()
+    {
+        using (var store = OpenWithBlobFiles())
+        {
+            Write(store, version: 1, static _ => true);
+            Write(store, version: 2, static key => key % 4 == 0);
+            store.Reclaim(Family.Latest);
+
+            // It rejects the first size of a step.
+            var steps = 0;
+            store.HasSpaceFor = bytes => bytes < 2 * AllBytes && ++steps > 1;
+            store.CollectGarbage(minGarbageBytes: long.MaxValue);
+        }
+
+        Assert.InRange(Files.Sum(static file => file.Length), AllBytes, 1.1 * AllBytes);
+    }
+
+    [Fact]
     public void A_defragmentation_removes_even_a_single_replaced_value()
     {
         using (var store = OpenWithBlobFiles())

@@ -11,18 +11,20 @@ internal sealed partial class BlobUpkeep : IDisposable
 
     private const long MinGarbageBytes = 256 << 20;
 
-    private readonly PeriodicTimer _timer = new(TimeSpan.FromSeconds(1));
+    private static readonly TimeSpan Interval = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan RetryInterval = TimeSpan.FromSeconds(30);
+
+    private readonly PeriodicTimer _timer = new(Interval);
 
     /// <param name="store">The store. Closing it aborts a garbage collection, and waits for that.</param>
     /// <param name="mayUseBlobFiles">Returns whether the store may start to use blob files now.</param>
-    /// <param name="logger">Logs that start, and the first of consecutive failures.</param>
+    /// <param name="logger">Logs that start, and failures.</param>
     public BlobUpkeep(RocksStore store, Func<bool> mayUseBlobFiles, ILogger logger) => _ = Run(store, mayUseBlobFiles, logger);
 
     public void Dispose() => _timer.Dispose();
 
     private async Task Run(RocksStore store, Func<bool> mayUseBlobFiles, ILogger logger)
     {
-        var hasFailed = false;
         while (await _timer.WaitForNextTickAsync().ConfigureAwait(false))
         {
             try
@@ -39,16 +41,12 @@ internal sealed partial class BlobUpkeep : IDisposable
                         () => store.CollectGarbage(MinGarbageBytes), default, TaskCreationOptions.LongRunning, TaskScheduler.Default);
                 }
 
-                hasFailed = false;
+                _timer.Period = Interval;
             }
             catch (Exception exception) when (exception is IOException or RocksException)
             {
-                if (!hasFailed)
-                {
-                    LogFailed(logger, exception.Message);
-                }
-
-                hasFailed = true;
+                LogFailed(logger, exception.Message);
+                _timer.Period = RetryInterval;
             }
             catch (ObjectDisposedException)
             {

@@ -46,5 +46,6 @@ internal sealed class CompactionBesideLoad(long pairs, CompareOptions options, R
     }
 
     private static long FileBytes(Server server) =>
-        new DirectoryInfo(Path.Combine(server.DataDirectory, "store")).EnumerateFiles("*.sst").Sum(static file => file.Length);
+        new DirectoryInfo(Path.Combine(server.DataDirectory, "store")).EnumerateFiles()
+            .Where(static file => file.Extension is ".sst" or ".blob").Sum(static file => file.Length);
 }

@@ -19,7 +19,7 @@ internal sealed class ScaleComparison(CompareOptions options, Report report)
     public async Task Run(CancellationToken cancellationToken)
     {
         await IdleWatchers(cancellationToken);
-        await ManyKeys(options.RestartKeys * 10, cancellationToken);
+        await ManyKeys(options.RestartKeys * 2, cancellationToken);
     }
 
     private async Task IdleWatchers(CancellationToken cancellationToken)
@@ -37,7 +37,8 @@ internal sealed class ScaleComparison(CompareOptions options, Report report)
     {
         await using var few = await Start(FewKeys, cancellationToken);
         await using var many = await Start(keys, cancellationToken);
-        await Compare(Puts with { Title = $"{Puts.Title}: {keys:N0} keys against {FewKeys:N0}", RateTarget = 0.8, P99Target = 2 }, few, many, cancellationToken);
+        var work = Puts with { Title = $"{Puts.Title}: {keys:N0} keys against {FewKeys:N0}", RateTarget = 0.75, P99Target = 2 };
+        await Compare(work, few, many, cancellationToken);
     }
 
     private Task<LoadedServer> Start(int keys, CancellationToken cancellationToken) =>

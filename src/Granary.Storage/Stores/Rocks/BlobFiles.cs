@@ -27,8 +27,14 @@ internal readonly record struct BlobFiles(long Count, long Bytes, long GarbageBy
 
     public long LiveBytes => Bytes - GarbageBytes;
 
-    /// <summary>The share of the files, from the oldest on, that one step of a garbage collection rewrites.</summary>
-    public double StepShare => Math.Clamp(StepBytes / Math.Max(LiveBytes, 1), 1 / MaxSteps, 1);
+    /// <summary>The number of files, from the oldest on, that one step of a garbage collection should rewrite.</summary>
+    public long FilesPerStep => Math.Max(1, (long)(Count * Math.Clamp(StepBytes / Math.Max(LiveBytes, 1), 1 / MaxSteps, 1)));
+
+    /// <summary>Whether a garbage collection is worth its cost on a disk that is nearly full.</summary>
+    public bool HasNoticeableGarbage => GarbageBytes > (LiveBytes + TableBytes) / 8;
+
+    /// <summary>The free space that a step needs. RocksDB replaces the table files in parts.</summary>
+    public long SpaceToRewrite(long files) => Math.Min(LiveBytes, files * MaxFileBytes) + Math.Min(TableBytes, (long)StepBytes);
 
     /// <summary>Whether a garbage collection would free at least half of what it rewrites, or merge many files.</summary>
     public bool IsWasteful(long minGarbageBytes) =>

@@ -138,11 +138,11 @@ internal sealed unsafe class RocksCursor : IStoreCursor
     {
         if (blob.Written.IsEmpty)
         {
-            _view.Read(_family, Key, blob, static (value, blob) =>
+            _ = _view.Read(_family, Key, blob, static (value, blob) =>
             {
                 blob.Bytes(value);
                 return blob;
-            });
+            }) ?? throw new InvalidDataException("The store has no value for a key that it lists.");
         }
 
         return blob.Written;

@@ -9,6 +9,9 @@ public sealed unsafe partial class RocksStore
     private const byte ForceBottommostLevel = 3;
     private const int ForceGarbageCollection = 0;
 
+    // Twice the free space at which a server starts to reject writes.
+    private const long PlentyBytes = 1L << 30;
+
     // Held while files are rewritten.
     private readonly Lock _reclaiming = new();
 
@@ -52,10 +55,10 @@ public sealed unsafe partial class RocksStore
     }
 
     /// <summary>Rewrites the blob files of the families in which much of them is garbage. Slow if there are any.</summary>
-    /// <param name="minGarbageBytes">The garbage that a family may keep in any case.</param>
+    /// <param name="minGarbageBytes">The garbage that a family may keep while the disk has plenty of space.</param>
     /// <exception cref="IOException">Not all files could be rewritten; the data is unchanged.</exception>
-    public void CollectGarbage(long minGarbageBytes) =>
-        Array.ForEach(BlobFiles.Families, family => CollectGarbage(family, blobs => blobs.IsWasteful(minGarbageBytes)));
+    public void CollectGarbage(long minGarbageBytes) => Array.ForEach(BlobFiles.Families, family => CollectGarbage(family, blobs =>
+        blobs.IsWasteful(minGarbageBytes) || (blobs.HasNoticeableGarbage && !HasSpaceFor(PlentyBytes))));
 
     /// <summary>Returns whether the disk has space for so many more bytes. A garbage collection stops if it has not.</summary>
     public Func<long, bool> HasSpaceFor { get; set; } = static _ => true;
@@ -63,16 +66,20 @@ public sealed unsafe partial class RocksStore
     // Rewritten blobs go to the newest files. So this passes over the files once at most, even if writes keep adding garbage.
     private void CollectGarbage(Family family, Func<BlobFiles, bool> isDue)
     {
+        using var reclaiming = _reclaiming.EnterScope();
         var blobs = BlobsOf(family);
         for (var left = blobs.Count; left > 0 && isDue(blobs); blobs = BlobsOf(family))
         {
-            if (!HasSpaceFor(Math.Min(blobs.LiveBytes, (long)(blobs.Count * blobs.StepShare) * BlobFiles.MaxFileBytes)))
+            var files = blobs.FilesPerStep;
+            while (!HasSpaceFor(blobs.SpaceToRewrite(files)))
             {
-                throw new IOException($"The disk of {_directory} has too little free space to rewrite the store's blob files.");
+                files = files > 1 ? files / 2
+                    : throw new IOException($"The disk of {_directory} has too little free space to rewrite the store's blob files.");
             }
 
-            Rewrite(family, blobs.StepShare);
-            left -= Math.Max(1, (long)(blobs.Count * blobs.StepShare));
+            // RocksDB rounds the number of files down.
+            Rewrite(family, Math.Min(1, (files + 0.5) / blobs.Count));
+            left -= files;
         }
     }
 
@@ -103,8 +110,8 @@ public sealed unsafe partial class RocksStore
             if (BackgroundErrors > errors)
             {
                 // The compaction call does not report errors itself.
-                throw new IOException(
-                    $"Could not rewrite all files of the store in {_directory}: the disk may be full; see the file LOG in that directory.");
+                throw new IOException($"Could not rewrite all files of the store in {_directory}: the disk may be full, or a file damaged; "
+                    + "see the file LOG in that directory, and run 'granary check'.");
             }
         }
         finally
