@@ -61,7 +61,8 @@ internal static class CompareCommand
     public static Command CreateScale()
     {
         var rounds = RoundsOption();
-        return MeasuringCommand.Create("scale", "Measure how idle watchers and two million keys affect Granary's puts.", [rounds], (parsed, quick, report, cancellationToken) =>
+        const string Description = "Measure how idle watchers and two million keys affect Granary's puts.";
+        return MeasuringCommand.Create("scale", Description, [rounds], (parsed, quick, report, cancellationToken) =>
             new ScaleComparison(Options(quick, parsed.GetValue(rounds)), report).Run(cancellationToken));
     }
 

@@ -17,7 +17,7 @@ public sealed class PipelineTests
         var overlapped = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
         cluster.Network.BeforeDelivery = async (to, request) =>
         {
-            if (request is RaftRequest.Append { IsPipelined: true })
+            if (request is RaftRequest.Append { IsPipelined: true, Entries.Count: > 0 })
             {
                 _ = held.AddOrUpdate(to, 1, static (_, count) => count + 1) > 1 && overlapped.TrySetResult();
                 await Task.WhenAny(overlapped.Task, Task.Delay(cluster.Times.HeartbeatInterval));
@@ -43,6 +43,37 @@ public sealed class PipelineTests
         cluster.Network.BeforeDelivery = static (_, _) => Task.Delay(12);
         await cluster.StartAll();
         await cluster.Until("the leader has an interval", () => cluster.Leader?.Term?.PipelineInterval is not null);
+    }
+
+    [Fact]
+    public async Task A_slow_voter_gets_few_requests_for_the_rounds_that_it_missed()
+    {
+        await using var cluster = new SimulatedCluster(3)
+        {
+            IsPipelined = true,
+            Times = new() { ElectionTimeout = TimeSpan.FromMinutes(10), HeartbeatInterval = TimeSpan.FromMilliseconds(500) },
+        };
+        await cluster.StartAll();
+        var (slow, requests) = (((await cluster.Converge()).Id % 3) + 1, 0);
+        var released = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
+        cluster.Network.BeforeDelivery = (to, request) =>
+            to == slow && request is RaftRequest.Append && Interlocked.Increment(ref requests) > 0 ? released.Task : Task.CompletedTask;
+        for (var writes = 0; writes < 150; writes++)
+        {
+            await cluster.Write();
+        }
+
+        released.SetResult();
+        await cluster.Converge();
+
+        // Every sixteenth write waits for a round, and now for the slow voter's whole queue.
+        await cluster.Crash((slow % 3) + 1);
+        for (var writes = 0; writes < 16; writes++)
+        {
+            await cluster.Write();
+        }
+
+        Assert.InRange(requests, 2, 120);
     }
 
     private static CancellationToken Stop => TestContext.Current.CancellationToken;

@@ -7,7 +7,7 @@ namespace Granary.TestSupport;
 /// <summary>Writes data after a fixed delay, as a long link does. It has its own thread, because .NET's timers are too coarse.</summary>
 public sealed class DelayLine : IDisposable
 {
-    private readonly BlockingCollection<(long SentAt, Stream To, byte[] Data)> _inTransit = [];
+    private readonly BlockingCollection<(long SentAt, Action Arrive)> _inTransit = [];
     private readonly Thread _thread;
 
     public DelayLine(TimeSpan delay)
@@ -16,7 +16,19 @@ public sealed class DelayLine : IDisposable
         _thread.Start();
     }
 
-    public void Send(Stream to, ReadOnlySpan<byte> data) => _inTransit.Add((Stopwatch.GetTimestamp(), to, data.ToArray()));
+    public void Send(Stream to, ReadOnlySpan<byte> data)
+    {
+        var copy = data.ToArray();
+        _inTransit.Add((Stopwatch.GetTimestamp(), () => to.Write(copy)));
+    }
+
+    /// <summary>Completes when everything that was sent so far has been written.</summary>
+    public Task Drain()
+    {
+        var drained = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
+        _inTransit.Add((Stopwatch.GetTimestamp(), drained.SetResult));
+        return drained.Task;
+    }
 
     public void Dispose()
     {
@@ -27,7 +39,7 @@ public sealed class DelayLine : IDisposable
 
     private void Deliver(TimeSpan delay)
     {
-        foreach (var (sentAt, to, data) in _inTransit.GetConsumingEnumerable())
+        foreach (var (sentAt, arrive) in _inTransit.GetConsumingEnumerable())
         {
             while ((delay - Stopwatch.GetElapsedTime(sentAt)).TotalMicroseconds is > 0 and var left)
             {
@@ -36,7 +48,7 @@ public sealed class DelayLine : IDisposable
 
             try
             {
-                to.Write(data);
+                arrive();
             }
             catch (Exception exception) when (exception is IOException or ObjectDisposedException)
             {

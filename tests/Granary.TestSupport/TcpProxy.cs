@@ -258,6 +258,8 @@ public sealed class TcpProxy : IAsyncDisposable
         {
             // One side closed the connection.
         }
+
+        await (Delay?.Drain() ?? Task.CompletedTask);
     }
 
     private sealed class Link(TcpClient client, TcpClient server)

@@ -71,7 +71,11 @@ internal sealed class KeyRangeGrain : Grain, IKeyRangeGrain
     {
         if (reason.ReasonCode == DeactivationReasonCode.ShuttingDown)
         {
-            await Task.WhenAny(_pump, Task.Delay(ShutdownGracePeriod, CancellationToken.None));
+            var grace = Task.Delay(ShutdownGracePeriod, CancellationToken.None);
+            while (!grace.IsCompleted && Task.WhenAll(_pump, _pipeline.Drain()) is { IsCompleted: false } work)
+            {
+                await Task.WhenAny(work, grace);
+            }
         }
 
         _isDeactivating = true;

@@ -56,6 +56,12 @@ public sealed class RaftTerm
     public Task<long> ProposePipelined(IEnumerable<byte[]> payloads, CancellationToken cancellationToken) =>
         _pipeline.Propose(payloads, cancellationToken);
 
+    /// <summary>The index up to which the log is no longer read for a member. The library's rounds lag behind the pipeline.</summary>
+    internal long DispensableFor(ulong member) =>
+        PipelineInterval is not null && _cluster.Members.FirstOrDefault(peer => peer.MemberId == member) is { } voter
+            ? Math.Min(MatchOf(member), voter.RoundEnd)
+            : MatchOf(member);
+
     /// <summary>Makes a running member a voter, after it has caught up with the log. It does nothing if the member already is one.</summary>
     /// <exception cref="EtcdException">The member has not caught up, or the term is over and the outcome is unknown.</exception>
     public Task AddVoter(ulong member, CancellationToken cancellationToken) => ChangeVoters(

@@ -12,6 +12,9 @@ internal sealed class AppendWindow(ulong member, PeerLink link, RaftLog log, Mem
     private const int MinRequests = 2;
     private const int MaxRequests = 24;
 
+    // A request's timeout allows only for its own size, so no request follows more bytes than this on the connection.
+    private const long MaxBytesAhead = 1 << 20;
+
     // A response that takes this many round trips has waited for the voter's disk, so fewer and larger requests serve that voter better.
     private const double CongestedRoundTrips = 2;
 
@@ -25,15 +28,31 @@ internal sealed class AppendWindow(ulong member, PeerLink link, RaftLog log, Mem
     private long _bytes;
     private int _limit = MaxRequests;
 
-    /// <summary>Completes when the latest request has an outcome. It does not fail.</summary>
-    public Task Latest => _latest;
+    /// <summary>Returns an empty request that follows the sent entries, if they include those of a round's request.</summary>
+    public async ValueTask<RaftRequest.Append?> WithoutSentEntries(RaftRequest.Append round, CancellationToken token)
+    {
+        if (Volatile.Read(ref _bytes) > MaxBytesAhead)
+        {
+            await _latest.WaitAsync(token);
+        }
 
-    /// <summary>Records that the voter has accepted the log up to an index in a round.</summary>
-    public void OnAccepted(long term, long index)
+        lock (_gate)
+        {
+            var follows = _bytes <= MaxBytesAhead;
+            var last = follows ? _sent : Math.Min(_sent, progress.MatchOf(member, _term));
+            var isSent = round.Entries.Count > 0 && _term == round.Term && last >= round.PreviousIndex + round.Entries.Count;
+            return isSent && log.TermAt(last) is { } term
+                ? round with { PreviousIndex = last, PreviousTerm = term, Entries = [], IsPipelined = follows && _requests > 0 }
+                : null;
+        }
+    }
+
+    /// <summary>Records the index up to which the voter has accepted the log in a round; 0 if it has rejected the round.</summary>
+    public void OnRound(long term, long index)
     {
         lock (_gate)
         {
-            if ((term, index).CompareTo((_term, _sent)) > 0)
+            if (term > _term || (term == _term && (index > _sent || index == 0)))
             {
                 (_term, _sent) = (term, index);
             }
@@ -45,7 +64,7 @@ internal sealed class AppendWindow(ulong member, PeerLink link, RaftLog log, Mem
     {
         lock (_gate)
         {
-            while (_term == term && _sent > 0 && _requests < _limit && _bytes < options.MaxBatchBytes
+            while (_term == term && _sent > 0 && _requests < _limit && _bytes <= MaxBytesAhead
                 && log.TermAt(_sent) is { } previousTerm
                 && log.Read(_sent + 1, long.MaxValue, options.MaxBatchBytes).Entries is [_, ..] entries)
             {

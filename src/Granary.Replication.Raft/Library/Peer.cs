@@ -22,6 +22,8 @@ internal sealed class Peer(LibraryCluster cluster, RaftLog log, ulong memberId, 
     // The end of the last request that the voter has accepted.
     private (long Term, long Index) _acknowledged;
 
+    private long _roundEnd;
+
     // The last request for a vote, which may outlast the election.
     private volatile Task _vote = Task.CompletedTask;
 
@@ -35,6 +37,9 @@ internal sealed class Peer(LibraryCluster cluster, RaftLog log, ulong memberId, 
 
     /// <summary>Sends entries between the rounds; null if the voter is this member.</summary>
     public AppendWindow? Window { get; } = link is null ? null : new AppendWindow(memberId, link, log, cluster.Progress, options);
+
+    /// <summary>The index after which the library's next round for this voter starts to read.</summary>
+    public long RoundEnd => Volatile.Read(ref _roundEnd);
 
     public ClusterMemberId Id { get; } = IdOf(memberId);
 
@@ -78,6 +83,10 @@ internal sealed class Peer(LibraryCluster cluster, RaftLog log, ulong memberId, 
         if (!response.IsAccepted)
         {
             cluster.OnRejected(term);
+        }
+        else
+        {
+            Volatile.Write(ref _roundEnd, prevLogIndex + batch.Entries.Count);
         }
 
         var lastTerm = batch.Entries.Count > 0 ? batch.Entries[^1].Term : prevLogTerm;
@@ -147,11 +156,10 @@ internal sealed class Peer(LibraryCluster cluster, RaftLog log, ulong memberId, 
             return new RaftResponse(request.Term, IsAccepted: true);
         }
 
-        // The round still sends a request, which confirms leadership, but not the entries that the pipeline has delivered.
-        await Window!.Latest.WaitAsync(token);
-        if (request.Entries is [.., var last] && cluster.Progress.MatchOf(memberId, request.Term) >= end)
+        // The round still sends a request, which confirms leadership, but not the entries that the pipeline has sent.
+        if (await Window!.WithoutSentEntries(request, token) is { } empty)
         {
-            request = request with { PreviousIndex = end, PreviousTerm = last.Term, Entries = [] };
+            request = empty;
         }
         else if (!isPartial && end < log.LastIndex
             && log.Read(request.PreviousIndex + 1, long.MaxValue, options.MaxBatchBytes).Entries is var all
@@ -169,7 +177,7 @@ internal sealed class Peer(LibraryCluster cluster, RaftLog log, ulong memberId, 
         }
 
         _acknowledged = response.IsAccepted ? (request.Term, request.PreviousIndex + request.Entries.Count) : default;
-        Window.OnAccepted(_acknowledged.Term, _acknowledged.Index);
+        Window.OnRound(request.Term, _acknowledged.Index);
         return response;
     }
 

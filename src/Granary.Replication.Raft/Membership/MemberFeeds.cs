@@ -39,7 +39,7 @@ internal sealed class MemberFeeds(
     {
         // A witness that was down continues from any base.
         var matches = Receivers(leader, log, state).Where(row => !row.IsWitness || term.IsActive(row.Id))
-            .Select(row => term.MatchOf(row.Id));
+            .Select(row => term.DispensableFor(row.Id));
         news.Publish(0, 0, matches.Append(log.CommitIndex).Min(), SecuredIndex(leader, log, state, term));
     }
 

@@ -26,8 +26,8 @@ internal sealed class RaftRecordLog(
     private readonly ByteWriter _group = new();
     private readonly List<byte[]> _payloads = [];
 
-    // The last entry of each flush that is not published yet.
-    private readonly Queue<Task<long>> _unpublished = new();
+    // The last entry and the size of each flush that is not published yet.
+    private readonly Queue<(Task<long> Last, long Bytes)> _unpublished = new();
     private long _lastRecord = lastRecord;
     private long _lastSealed = lastRecord;
     private bool _hasFlushed;
@@ -52,7 +52,7 @@ internal sealed class RaftRecordLog(
     public IBufferWriter<byte> BeginRecord(int maxBytes)
     {
         // The record that starts the term is always accepted, because the leader serves no reads without it.
-        var free = _freeBytes ?? witnesses.FreeBytes;
+        var free = _freeBytes ?? witnesses.FreeBytes - _unpublished.Sum(static flush => flush.Bytes);
         if (free <= 0 && _hasFlushed)
         {
             throw new LogFullException("The log of a witness is full: start or remove the member that is down.") { IsOfOtherMember = true };
@@ -81,12 +81,12 @@ internal sealed class RaftRecordLog(
         Seal();
         (_freeBytes, _hasFlushed) = (null, true);
         var committed = Commit(PipelineInterval is not null);
+        _unpublished.Enqueue((committed, _payloads.Sum(static payload => (long)payload.Length)));
         _payloads.Clear();
-        _unpublished.Enqueue(committed);
         return committed;
     }
 
-    public void MarkPublished() => news.Publish(_unpublished.Dequeue().GetAwaiter().GetResult(), term.Number);
+    public void MarkPublished() => news.Publish(_unpublished.Dequeue().Last.GetAwaiter().GetResult(), term.Number);
 
     public void Recycle(long throughIndex)
     {

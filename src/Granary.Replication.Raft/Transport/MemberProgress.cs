@@ -6,6 +6,9 @@ namespace Granary.Replication.Raft.Transport;
 /// <summary>What the other members have acknowledged to this one. It is thread-safe.</summary>
 internal sealed class MemberProgress
 {
+    // A route may become longer without a failure.
+    private static readonly TimeSpan RoundTripLifetime = TimeSpan.FromMinutes(1);
+
     private readonly ConcurrentDictionary<ulong, Progress> _members = new();
 
     public void Record(ulong member, RaftRequest request, RaftResponse response, TimeSpan duration)
@@ -22,7 +25,12 @@ internal sealed class MemberProgress
         };
         lock (progress)
         {
-            progress.RoundTrip = hadFailed || duration < progress.RoundTrip ? duration : progress.RoundTrip;
+            if (hadFailed || duration < progress.RoundTrip || !progress.Measured.IsWithin(RoundTripLifetime))
+            {
+                progress.RoundTrip = duration;
+                progress.Measured.Note();
+            }
+
             if (response.IsAccepted && index > 0 && (request.Term, index).CompareTo(progress.Match) > 0)
             {
                 progress.Match = (request.Term, index);
@@ -43,7 +51,7 @@ internal sealed class MemberProgress
         }
     }
 
-    /// <summary>The shortest time that a request has taken since the last failure; null if none has succeeded since.</summary>
+    /// <summary>The shortest time of a recent request; null if none has succeeded since the last failure.</summary>
     public TimeSpan? RoundTripOf(ulong member)
     {
         if (!_members.TryGetValue(member, out var progress) || progress.HasFailed)
@@ -69,6 +77,8 @@ internal sealed class MemberProgress
         public volatile bool HasFailed;
 
         public LastTime Responded { get; } = new();
+
+        public LastTime Measured { get; } = new();
 
         public (long Term, long Index) Match { get; set; }
 

@@ -63,7 +63,7 @@ public sealed partial class CommitLog : ICommitLog, IDisposable
 
     public ValueTask ConfirmLeadership(CancellationToken cancellationToken) => _records.ConfirmLeadership(cancellationToken);
 
-    public bool IsPipelined => _records.PipelineInterval is not null;
+    public bool IsPipelined => _groups.PipelineInterval is not null;
 
     public string? Shortage => _space.Shortage;
 

@@ -16,6 +16,9 @@ namespace Granary.Replication.Commits;
 /// </summary>
 internal sealed partial class GroupCommit
 {
+    // A batch that relies on its revisions can commit only if no group is in flight while it is evaluated.
+    private const int SerialGroupsAfterConflict = 4;
+
     private readonly TimeSpan _slowThreshold;
     private readonly MessageThrottle _slowThrottle;
     private readonly Func<int> _clusterVersion;
@@ -30,6 +33,7 @@ internal sealed partial class GroupCommit
     private readonly Sequencer _sequencer;
     private readonly Queue<Group> _inFlight = new();
     private long _lastStart;
+    private volatile int _serialGroups;
 
     /// <summary>Takes over a log whose records have all been applied to the replica, and starts a new term in it.</summary>
     public GroupCommit(IRecordLog records, Replica replica, ReplicaFlush replicaFlush, LogCapacity space, CommitLogOptions options, ILogger logger)
@@ -52,9 +56,12 @@ internal sealed partial class GroupCommit
 
     public bool IsIdle => _inFlight.Count == 0;
 
+    /// <summary>The time between the starts of two groups; null while they do not overlap. Any thread may ask.</summary>
+    public TimeSpan? PipelineInterval => _serialGroups > 0 ? null : _records.PipelineInterval;
+
     /// <summary>The time until the next group may start; infinite if a group in flight must complete first.</summary>
     public TimeSpan StartDelay => IsIdle ? TimeSpan.Zero
-        : _records.PipelineInterval - Stopwatch.GetElapsedTime(_lastStart) is not { } left ? Timeout.InfiniteTimeSpan
+        : PipelineInterval - Stopwatch.GetElapsedTime(_lastStart) is not { } left ? Timeout.InfiniteTimeSpan
         : TimeSpan.FromMilliseconds(Math.Max(0, Math.Round(left.TotalMilliseconds)));
 
     /// <summary>Sequences and writes a group, and starts its flush. Returns a task that completes when the group is durable.</summary>
@@ -64,6 +71,8 @@ internal sealed partial class GroupCommit
         var group = new Group(records, CommitSpan.Start(records), _lastStart = Stopwatch.GetTimestamp());
         _inFlight.Enqueue(group);
         (group.Commits, group.Bytes) = Write(records);
+        var needsGap = records.Exists(static one => one is PendingBatch { Record: null, Batch.Evaluation.ReliesOnFirstRevision: true });
+        _serialGroups = needsGap ? SerialGroupsAfterConflict : Math.Max(0, _serialGroups - 1);
         if (group.Bytes > 0)
         {
             group.WrittenAt = Stopwatch.GetTimestamp();
