@@ -28,6 +28,12 @@ public static class SystemConsole
         }
     }
 
+    /// <summary>Opens standard error for UTF-8. After <see cref="UseUnicode"/>, the stream of a Windows console expects UTF-16.</summary>
+    public static Stream OpenError() =>
+        OperatingSystem.IsWindows() && !Console.IsErrorRedirected && Console.OutputEncoding.CodePage == Encoding.Unicode.CodePage
+            ? Encoding.CreateTranscodingStream(Console.OpenStandardError(), Encoding.Unicode, Encoding.UTF8)
+            : Console.OpenStandardError();
+
     /// <summary>Writes to standard error, even if no file descriptor is left to load <see cref="Console"/>.</summary>
     public static unsafe void WriteError(string text)
     {

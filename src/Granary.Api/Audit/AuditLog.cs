@@ -79,7 +79,7 @@ internal sealed class AuditLog : IDisposable
     {
         if (_path is null)
         {
-            return Console.OpenStandardError();
+            return SystemConsole.OpenError();
         }
 
         var options = new FileStreamOptions { Mode = FileMode.OpenOrCreate, Access = FileAccess.Write, Share = FileShare.ReadWrite | FileShare.Delete, BufferSize = 0 };
