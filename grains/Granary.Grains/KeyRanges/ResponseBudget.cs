@@ -26,6 +26,7 @@ public sealed class ResponseBudget(long maxBytes, int maxReading, int maxWaiting
     private readonly LinkedList<(ResponseReservation Reservation, TaskCompletionSource Admitted)> _waiting = [];
     private long _bytes;
     private int _reading;
+    private int _unlimited;
     private long _largeCount;
     private long _garbage;
 
@@ -86,13 +87,15 @@ public sealed class ResponseBudget(long maxBytes, int maxReading, int maxWaiting
         }
     }
 
+    private long MaxPageBytes => maxBytes / maxReading / PagesPerResponse / 4;
+
     private bool HasSpace => _bytes < maxBytes && _reading < (long)maxReading * PagesPerResponse;
 
     internal bool TryAdmit(ResponseReservation reservation, long? expectedBytes = null)
     {
         lock (_gate)
         {
-            reservation.IsPage |= expectedBytes <= maxBytes / maxReading / PagesPerResponse / 4;
+            reservation.IsPage |= expectedBytes <= MaxPageBytes;
 
             // A disposed reservation passes here, and fails when it reports its size.
             if (reservation.Bytes == 0 && !reservation.IsDisposed)
@@ -146,6 +149,19 @@ public sealed class ResponseBudget(long maxBytes, int maxReading, int maxWaiting
                 _bytes += reservation.Copies * (bytes - reservation.Bytes);
                 reservation.Bytes = bytes;
             }
+
+            // A page far above its estimate needs the admission of an unlimited response, or the overshoot would be eight times as large.
+            if (reservation.ReadingWeight == 1 && bytes > 4 * MaxPageBytes)
+            {
+                if (_unlimited < maxReading)
+                {
+                    SetWeight(reservation, PagesPerResponse);
+                }
+                else if (_bytes >= maxBytes)
+                {
+                    throw new EtcdException(EtcdError.TooManyRequests);
+                }
+            }
         }
     }
 
@@ -155,8 +171,7 @@ public sealed class ResponseBudget(long maxBytes, int maxReading, int maxWaiting
         {
             if (reservation.ReadingWeight > 0)
             {
-                _reading -= reservation.ReadingWeight;
-                reservation.ReadingWeight = 0;
+                SetWeight(reservation, 0);
                 AdmitWaiting();
             }
         }
@@ -199,10 +214,16 @@ public sealed class ResponseBudget(long maxBytes, int maxReading, int maxWaiting
         }
     }
 
+    private void SetWeight(ResponseReservation reservation, int weight)
+    {
+        _reading += weight - reservation.ReadingWeight;
+        _unlimited += (weight / PagesPerResponse) - (reservation.ReadingWeight / PagesPerResponse);
+        reservation.ReadingWeight = weight;
+    }
+
     private void Admit(ResponseReservation reservation)
     {
-        reservation.ReadingWeight = reservation.IsPage ? 1 : PagesPerResponse;
-        _reading += reservation.ReadingWeight;
+        SetWeight(reservation, reservation.IsPage ? 1 : PagesPerResponse);
         _largeCount++;
         _bytes += reservation.Copies * SmallBytes;
         reservation.Bytes = SmallBytes;

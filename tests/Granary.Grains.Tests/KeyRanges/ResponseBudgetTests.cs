@@ -129,4 +129,14 @@ public sealed class ResponseBudgetTests
         var budget = new ResponseBudget(1000 * Small, maxReading: 1);
         Assert.Equal(admitted, Enumerable.Range(0, 20).Count(_ => new ResponseReservation(budget).TryTake(mebibytes * Small)));
     }
+
+    [Fact]
+    public void Only_one_underestimated_page_may_exceed_the_budget()
+    {
+        var budget = new ResponseBudget(1000 * Small, maxReading: 1);
+        using ResponseReservation first = new(budget), second = new(budget);
+        Assert.True(first.TryTake(2 * Small) && second.TryTake(2 * Small));
+        Assert.True(first.TryGrowTo(200 * Small) && second.TryGrowTo(200 * Small) && first.TryGrowTo(2000 * Small));
+        Assert.Equal(EtcdError.TooManyRequests, Assert.Throws<EtcdException>(() => second.TryGrowTo(300 * Small)).Error);
+    }
 }
