@@ -6,8 +6,8 @@ namespace Granary.Replication.Raft.Transport;
 /// <summary>What the other members have acknowledged to this one. It is thread-safe.</summary>
 internal sealed class MemberProgress
 {
-    // A route may become longer without a failure.
-    private static readonly TimeSpan RoundTripLifetime = TimeSpan.FromMinutes(1);
+    // A route may become longer without a failure. The estimate at most doubles in this time, so one slow request changes little.
+    private static readonly TimeSpan RoundTripLifetime = TimeSpan.FromSeconds(30);
 
     private readonly ConcurrentDictionary<ulong, Progress> _members = new();
 
@@ -27,7 +27,7 @@ internal sealed class MemberProgress
         {
             if (hadFailed || duration < progress.RoundTrip || !progress.Measured.IsWithin(RoundTripLifetime))
             {
-                progress.RoundTrip = duration;
+                progress.RoundTrip = hadFailed || duration / 2 < progress.RoundTrip ? duration : 2 * progress.RoundTrip;
                 progress.Measured.Note();
             }
 
