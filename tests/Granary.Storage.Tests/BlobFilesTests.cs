@@ -85,9 +85,7 @@ public sealed class BlobFilesTests : IDisposable
             Write(store, version: 2, static key => key % 4 == 0);
             store.Reclaim(Family.Latest);
 
-            // It rejects the first size of a step.
-            var steps = 0;
-            store.HasSpaceFor = bytes => bytes < 2 * AllBytes && ++steps > 1;
+            store.HasSpaceFor = static bytes => bytes < 2 * AllBytes;
             store.CollectGarbage(minGarbageBytes: long.MaxValue);
         }
 

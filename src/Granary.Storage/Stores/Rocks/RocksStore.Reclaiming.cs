@@ -9,8 +9,8 @@ public sealed unsafe partial class RocksStore
     private const byte ForceBottommostLevel = 3;
     private const int ForceGarbageCollection = 0;
 
-    // Twice the free space at which a server starts to reject writes.
-    private const long PlentyBytes = 1L << 30;
+    // The free space below which a server rejects writes.
+    private const long ReserveBytes = 512L << 20;
 
     // Held while files are rewritten.
     private readonly Lock _reclaiming = new();
@@ -57,8 +57,20 @@ public sealed unsafe partial class RocksStore
     /// <summary>Rewrites the blob files of the families in which much of them is garbage. Slow if there are any.</summary>
     /// <param name="minGarbageBytes">The garbage that a family may keep while the disk has plenty of space.</param>
     /// <exception cref="IOException">Not all files could be rewritten; the data is unchanged.</exception>
-    public void CollectGarbage(long minGarbageBytes) => Array.ForEach(BlobFiles.Families, family => CollectGarbage(family, blobs =>
-        blobs.IsWasteful(minGarbageBytes) || (blobs.HasNoticeableGarbage && !HasSpaceFor(PlentyBytes))));
+    public void CollectGarbage(long minGarbageBytes)
+    {
+        try
+        {
+            CollectGarbage(Family.History, IsDue);
+        }
+        finally
+        {
+            // One family may free the space that the other lacks.
+            CollectGarbage(Family.Latest, IsDue);
+        }
+
+        bool IsDue(BlobFiles blobs) => blobs.IsWasteful(minGarbageBytes) || (blobs.HasNoticeableGarbage && !HasSpaceFor(2 * ReserveBytes));
+    }
 
     /// <summary>Returns whether the disk has space for so many more bytes. A garbage collection stops if it has not.</summary>
     public Func<long, bool> HasSpaceFor { get; set; } = static _ => true;
@@ -71,10 +83,14 @@ public sealed unsafe partial class RocksStore
         for (var left = blobs.Count; left > 0 && isDue(blobs); blobs = BlobsOf(family))
         {
             var files = blobs.FilesPerStep;
-            while (!HasSpaceFor(blobs.SpaceToRewrite(files)))
+            while (files > 1 && !HasSpaceFor(blobs.SpaceToRewrite(files) + ReserveBytes))
             {
-                files = files > 1 ? files / 2
-                    : throw new IOException($"The disk of {_directory} has too little free space to rewrite the store's blob files.");
+                files /= 2;
+            }
+
+            if (!HasSpaceFor(blobs.SpaceToRewrite(files)))
+            {
+                throw new IOException($"The disk of {_directory} has too little free space to rewrite the store's blob files.");
             }
 
             // RocksDB rounds the number of files down.
