@@ -9,6 +9,8 @@ public sealed unsafe partial class RocksStore
     private const byte ForceBottommostLevel = 3;
     private const int ForceGarbageCollection = 0;
 
+    private const int MaxRepeatedSteps = 2;
+
     // The free space below which a server rejects writes.
     private const long ReserveBytes = 512L << 20;
 
@@ -75,11 +77,11 @@ public sealed unsafe partial class RocksStore
     /// <summary>Returns whether the disk has space for so many more bytes. A garbage collection stops if it has not.</summary>
     public Func<long, bool> HasSpaceFor { get; set; } = static _ => true;
 
-    // Rewritten blobs go to the newest files. So this passes over the files once at most, even if writes keep adding garbage.
+    // Rewritten blobs go to the newest files. So this passes over the files about once, even if writes keep adding garbage.
     private void CollectGarbage(Family family, Func<BlobFiles, bool> isDue)
     {
         using var reclaiming = _reclaiming.EnterScope();
-        var blobs = BlobsOf(family);
+        var (blobs, repeats) = (BlobsOf(family), MaxRepeatedSteps);
         for (var left = blobs.Count; left > 0 && isDue(blobs); blobs = BlobsOf(family))
         {
             var files = blobs.FilesPerStep;
@@ -95,7 +97,10 @@ public sealed unsafe partial class RocksStore
 
             // RocksDB rounds the number of files down.
             Rewrite(family, Math.Min(1, (files + 0.5) / blobs.Count));
-            left -= files;
+
+            // RocksDB skips the files that a concurrent automatic compaction has just written, and then collects nothing.
+            var mayHaveSkipped = BlobsOf(family).GarbageBytes >= blobs.GarbageBytes;
+            left -= mayHaveSkipped && repeats-- > 0 ? 0 : files;
         }
     }
 
