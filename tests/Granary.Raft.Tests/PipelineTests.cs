@@ -1,5 +1,7 @@
 using System.Collections.Concurrent;
+using Granary.Mvcc.Errors;
 using Granary.Raft.Tests.Simulation;
+using Granary.Replication.Raft.Storage;
 using Granary.Replication.Raft.Transport;
 
 namespace Granary.Raft.Tests;
@@ -34,6 +36,19 @@ public sealed class PipelineTests
 
         Assert.True(overlapped.Task.IsCompleted);
         Assert.Empty(cluster.Checker.Violations);
+    }
+
+    [Fact]
+    public async Task A_proposal_that_finds_the_log_closed_fails_as_at_a_leader_change()
+    {
+        await using var cluster = new SimulatedCluster(1);
+        await cluster.StartAll();
+        var leader = await cluster.Converge();
+        var term = leader.Term!;
+        leader.Log.Dispose();
+
+        var failure = await Assert.ThrowsAsync<EtcdException>(() => term.ProposePipelined([EntryPayload.OfGroup(9, 9, [])], Stop));
+        Assert.Equal(EtcdError.LeaderChanged, failure.Error);
     }
 
     [Fact]

@@ -40,7 +40,7 @@ internal sealed class ReplicationPipeline(LibraryCluster cluster, RaftLog log, R
         foreach (var payload in payloads)
         {
             cancellationToken.ThrowIfCancellationRequested();
-            index = (lost.IsCancellationRequested ? null : log.TryPropose(new RaftEntry(term, EntryKind.Data, payload)))
+            index = TryAppend(payload)
                 ?? throw new EtcdException(index == 0 ? EtcdError.LeaderChanged : EtcdError.Timeout, outcomeUnknown: index != 0);
         }
 
@@ -60,6 +60,20 @@ internal sealed class ReplicationPipeline(LibraryCluster cluster, RaftLog log, R
         catch (OperationCanceledException) when (!cancellationToken.IsCancellationRequested)
         {
             throw new EtcdException(EtcdError.Timeout, outcomeUnknown: true);
+        }
+    }
+
+    // Returns null if the term is over.
+    private long? TryAppend(byte[] payload)
+    {
+        try
+        {
+            return lost.IsCancellationRequested ? null : log.TryPropose(new RaftEntry(term, EntryKind.Data, payload));
+        }
+        catch (ObjectDisposedException)
+        {
+            // The member has stopped since the check.
+            return null;
         }
     }
 
