@@ -11,6 +11,8 @@ namespace Granary.Replication.Raft.Consensus;
 /// </summary>
 public sealed class RaftNode : IAsyncDisposable
 {
+    private const int QuickAttempts = 3;
+
     private readonly RaftLog _log;
     private readonly RaftOptions _options;
     private readonly LibraryCluster _cluster;
@@ -59,7 +61,8 @@ public sealed class RaftNode : IAsyncDisposable
         await CampaignInTurn(leader, term, cancellationToken);
     }
 
-    /// <summary>Campaigns to succeed the leader of a term, unless this member's promise to it is in force, or the term is over.</summary>
+    /// <summary>Campaigns to succeed the leader of a term, unless this member's promise to it is in force, or it has a successor.</summary>
+    /// <remarks>The pauses between the attempts double until the library's timer takes over.</remarks>
     public async Task CampaignInTurn(ulong leader, long term, CancellationToken cancellationToken)
     {
         // The voters take turns, so that they do not split the vote. An attempt fails if another voter has not noticed yet.
@@ -67,11 +70,22 @@ public sealed class RaftNode : IAsyncDisposable
         var turn = _options.Times.HeartbeatInterval * 0.4;
         var rank = voters.IndexOf(_options.MemberId) + (_options.IsReluctant ? voters.Count : 0);
         await Task.Delay(turn * (Math.Max(rank, 0) + 0.1), cancellationToken);
-        for (var attempt = 1; attempt <= 3 && voters.Contains(_options.MemberId) && _log.Term == term && _cluster.MayCampaign; attempt++)
+        var (pause, seenTerm) = (turn * voters.Count, term);
+        for (var attempt = 1; (attempt <= QuickAttempts || pause < _options.Times.ElectionTimeout / 2) && MaySucceed(); attempt++)
         {
-            await _cluster.CampaignNow();
-            await Task.Delay(turn * voters.Count * attempt, cancellationToken);
+            // An attempt aborts an election in progress, which may only be waiting for a disk. After a long pause, the vote was split.
+            var isStuck = _log.Term == seenTerm && pause > _options.Times.HeartbeatInterval * 10;
+            seenTerm = _log.Term;
+            if (seenTerm == term || isStuck)
+            {
+                await _cluster.CampaignNow();
+            }
+
+            await Task.Delay(pause * (attempt <= QuickAttempts ? 1 : 1 + Random.Shared.NextDouble()), cancellationToken);
+            pause *= 2;
         }
+
+        bool MaySucceed() => voters.Contains(_options.MemberId) && _log.TermAt(_log.LastIndex) <= term && _cluster.MayCampaign;
     }
 
     /// <summary>Waits until this member is the leader and has committed all entries of earlier terms.</summary>
