@@ -42,6 +42,30 @@ public sealed class StoreCursorTests
         Assert.Equal(CursorMove.End, cursor.TryMoveNext());
     }
 
+    [Theory]
+    [InlineData(CursorMove.Pair)]
+    [InlineData(CursorMove.End)]
+    public void Ascending_seeks_skip_the_entries_after_a_snapshot_only_once(CursorMove result)
+    {
+        using var place = new StorePlace(onDisk: true);
+        using var store = new RocksStore(new RocksStoreOptions { Directory = place.StoreDirectory });
+        Apply(store, new Change('p', 0, 1), number: 1);
+        Apply(store, new Change('p', Keys - 1, 1), number: 1);
+        using var snapshot = store.Snapshot();
+        PutAll(store);
+        using var cursor = snapshot.Scan(Family.Latest, default, result == CursorMove.End ? Key(Keys - 1) : null);
+        Assert.Equal(CursorMove.Paused, cursor.TrySeek(Key(1)));
+        Assert.Equal(result == CursorMove.Pair, cursor.MoveNext());
+
+        for (var i = 2; i < Keys; i++)
+        {
+            Assert.Equal(result, cursor.TrySeek(Key(i)));
+        }
+
+        Assert.True(cursor.Seek(Key(0)));
+        Assert.Equal(Key(0), cursor.Key);
+    }
+
     [Fact]
     public void Files_of_deleted_keys_are_rewritten_by_themselves()
     {

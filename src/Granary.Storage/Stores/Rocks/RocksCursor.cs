@@ -25,6 +25,11 @@ internal sealed unsafe class RocksCursor : IStoreCursor
     // The current value, if it is in a blob file and has been asked for. Null if the iterator reads such values itself.
     private readonly ByteWriter? _blob;
 
+    // The target of the last seek. While _isAtSeekResult holds, no visible entry lies between it and the iterator's position.
+    private ByteWriter? _seekTarget;
+    private bool _isAtSeekResult;
+    private CursorMove _lastMove;
+
     // The key at which to resume.
     private byte[]? _pausedAt;
     private bool _started;
@@ -90,22 +95,27 @@ internal sealed unsafe class RocksCursor : IStoreCursor
     {
         if (_pausedAt is not null || !_started)
         {
-            return TrySeek(_pausedAt ?? _start);
+            return SeekIterator(_pausedAt ?? _start);
         }
 
+        _isAtSeekResult = false;
         Native.rocksdb_iter_next(_iterator);
-        return Move();
+        return _lastMove = Move();
     }
 
     public CursorMove TrySeek(ReadOnlySpan<byte> key)
     {
-        _started = true;
-        fixed (byte* k = key)
+        // RocksDB steps over every tombstone, and every entry newer than the snapshot, up to the next visible entry. A scan that
+        // seeks many keys within one such run would otherwise take quadratic time.
+        if (HasSkipped(key))
         {
-            Native.rocksdb_iter_seek(_iterator, k, (nuint)key.Length);
+            return _lastMove;
         }
 
-        return Move();
+        (_seekTarget ??= new ByteWriter()).Clear();
+        _seekTarget.Bytes(key);
+        _isAtSeekResult = true;
+        return SeekIterator(key);
     }
 
     public void Dispose()
@@ -132,6 +142,23 @@ internal sealed unsafe class RocksCursor : IStoreCursor
         var options = Native.rocksdb_readoptions_create();
         Native.rocksdb_readoptions_set_snapshot(options, snapshot);
         return options;
+    }
+
+    private bool HasSkipped(ReadOnlySpan<byte> key) =>
+        _isAtSeekResult
+        && (_lastMove == CursorMove.End || (_lastMove == CursorMove.Pair && key.SequenceCompareTo(Key) <= 0))
+        && key.SequenceCompareTo(_seekTarget!.Written) >= 0;
+
+    private CursorMove SeekIterator(ReadOnlySpan<byte> key)
+    {
+        // If the seek throws, the iterator has no position to reuse.
+        (_started, _lastMove) = (true, CursorMove.Paused);
+        fixed (byte* k = key)
+        {
+            Native.rocksdb_iter_seek(_iterator, k, (nuint)key.Length);
+        }
+
+        return _lastMove = Move();
     }
 
     private ReadOnlySpan<byte> ReadBlob(ByteWriter blob)
