@@ -274,6 +274,7 @@ public sealed class LargeDeletionTests
         {
             const int Keys = 3_000;
             const int ValueBytes = 100_000;
+            const int SampleBytes = 16 << 20;
             await using var server = await InProcessServer.Start(Stop, options => options with { Engine = Engine.Embedded });
             var leases = new Lease.LeaseClient(server.Channel);
             await leases.LeaseGrantAsync(new LeaseGrantRequest { ID = 7, TTL = 600 }, cancellationToken: Stop);
@@ -294,7 +295,13 @@ public sealed class LargeDeletionTests
             {
                 while (!done.IsCancellationRequested)
                 {
-                    most = Math.Max(most, GC.GetTotalMemory(forceFullCollection: false));
+                    // Only live objects count: how much garbage the collector tolerates depends on the tests that ran before.
+                    if (GC.GetTotalMemory(forceFullCollection: false) > most + SampleBytes)
+                    {
+                        GC.Collect();
+                        most = Math.Max(most, GC.GetGCMemoryInfo(GCKind.FullBlocking).PromotedBytes);
+                    }
+
                     Thread.Yield();
                 }
             }, Stop);
@@ -306,7 +313,7 @@ public sealed class LargeDeletionTests
             await done.CancelAsync();
             await sampling;
 
-            // All values together are ten times this bound. Uncollected garbage counts too.
+            // All values together are five times this bound.
             var grown = most - before;
             TestContext.Current.TestOutputHelper!.WriteLine($"memory grew by {grown >> 20} MiB");
             Assert.True(grown < (long)Keys * ValueBytes / 5, $"memory grew by {grown >> 20} MiB");
