@@ -28,7 +28,7 @@ internal sealed unsafe class RocksCursor : IStoreCursor
     // The target of the last seek. While _isAtSeekResult holds, no visible entry lies between it and the iterator's position.
     private ByteWriter? _seekTarget;
     private bool _isAtSeekResult;
-    private CursorMove _lastMove;
+    private CursorMove _seekResult;
 
     // The key at which to resume.
     private byte[]? _pausedAt;
@@ -100,7 +100,7 @@ internal sealed unsafe class RocksCursor : IStoreCursor
 
         _isAtSeekResult = false;
         Native.rocksdb_iter_next(_iterator);
-        return _lastMove = Move();
+        return Move();
     }
 
     public CursorMove TrySeek(ReadOnlySpan<byte> key)
@@ -109,7 +109,7 @@ internal sealed unsafe class RocksCursor : IStoreCursor
         // seeks many keys within one such run would otherwise take quadratic time.
         if (HasSkipped(key))
         {
-            return _lastMove;
+            return _seekResult;
         }
 
         (_seekTarget ??= new ByteWriter()).Clear();
@@ -146,19 +146,19 @@ internal sealed unsafe class RocksCursor : IStoreCursor
 
     private bool HasSkipped(ReadOnlySpan<byte> key) =>
         _isAtSeekResult
-        && (_lastMove == CursorMove.End || (_lastMove == CursorMove.Pair && key.SequenceCompareTo(Key) <= 0))
+        && (_seekResult == CursorMove.End || (_seekResult == CursorMove.Pair && key.SequenceCompareTo(Key) <= 0))
         && key.SequenceCompareTo(_seekTarget!.Written) >= 0;
 
     private CursorMove SeekIterator(ReadOnlySpan<byte> key)
     {
         // If the seek throws, the iterator has no position to reuse.
-        (_started, _lastMove) = (true, CursorMove.Paused);
+        (_started, _seekResult) = (true, CursorMove.Paused);
         fixed (byte* k = key)
         {
             Native.rocksdb_iter_seek(_iterator, k, (nuint)key.Length);
         }
 
-        return _lastMove = Move();
+        return _seekResult = Move();
     }
 
     private ReadOnlySpan<byte> ReadBlob(ByteWriter blob)
