@@ -275,6 +275,7 @@ public sealed class LargeDeletionTests
             const int Keys = 3_000;
             const int ValueBytes = 100_000;
             const int SampleBytes = 16 << 20;
+            const long Bound = (long)Keys * ValueBytes / 5;
             await using var server = await InProcessServer.Start(Stop, options => options with { Engine = Engine.Embedded });
             var leases = new Lease.LeaseClient(server.Channel);
             await leases.LeaseGrantAsync(new LeaseGrantRequest { ID = 7, TTL = 600 }, cancellationToken: Stop);
@@ -296,7 +297,7 @@ public sealed class LargeDeletionTests
                 while (!done.IsCancellationRequested)
                 {
                     // Only live objects count: how much garbage the collector tolerates depends on the tests that ran before.
-                    if (GC.GetTotalMemory(forceFullCollection: false) > most + SampleBytes)
+                    if (GC.GetTotalMemory(forceFullCollection: false) >= Math.Min(most + SampleBytes, before + Bound))
                     {
                         GC.Collect();
                         most = Math.Max(most, GC.GetGCMemoryInfo(GCKind.FullBlocking).PromotedBytes);
@@ -316,7 +317,7 @@ public sealed class LargeDeletionTests
             // All values together are five times this bound.
             var grown = most - before;
             TestContext.Current.TestOutputHelper!.WriteLine($"memory grew by {grown >> 20} MiB");
-            Assert.True(grown < (long)Keys * ValueBytes / 5, $"memory grew by {grown >> 20} MiB");
+            Assert.True(grown < Bound, $"memory grew by {grown >> 20} MiB");
         }
     }
 }
