@@ -32,7 +32,7 @@ internal sealed class GrpcCall(string method, HttpContext http, DateTime deadlin
     {
         if (Reservation is { IsTaken: true } reservation)
         {
-            Body = new HeldBody(Http.Features.GetRequiredFeature<IHttpResponseBodyFeature>(), reservation);
+            Body = new HeldBody(Http.Features.GetRequiredFeature<IHttpResponseBodyFeature>(), reservation, TimeProvider.System);
             Http.Features.Set<IHttpResponseBodyFeature>(Body);
         }
     }

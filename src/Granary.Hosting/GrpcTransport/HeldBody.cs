@@ -2,6 +2,7 @@ using System.Buffers.Binary;
 using System.IO.Pipelines;
 using Granary.Gateway;
 using Granary.Grains.KeyRanges;
+using Granary.Hosting.Listening;
 using Microsoft.AspNetCore.Http.Features;
 
 namespace Granary.Hosting.GrpcTransport;
@@ -10,12 +11,20 @@ namespace Granary.Hosting.GrpcTransport;
 /// <param name="inner">The body that the client gets.</param>
 /// <param name="reservation">The response's reservation. Its encoded key-values, if any, are appended to the message that the library
 /// writes.</param>
-internal sealed class HeldBody(IHttpResponseBodyFeature inner, ResponseReservation reservation) : IHttpResponseBodyFeature
+/// <param name="time">Measures how long the client takes to accept a flush.</param>
+internal sealed class HeldBody(IHttpResponseBodyFeature inner, ResponseReservation reservation, TimeProvider time)
+    : IHttpResponseBodyFeature
 {
-    // Without a size hint, Kestrel would split the body into blocks of 4 KiB.
-    private const int BlockBytes = 64 << 10;
+    // Each flush passes through the thread pool's queue several times, so on a busy server their number determines the response's latency.
+    // Kestrel holds a copy of the flushed bytes outside the response budget, so only a client that keeps up gets large flushes.
+    private const int MinFlushBytes = Listeners.ResponseBufferBytes;
+    private const int MaxFlushBytes = 2 << 20;
+
+    private static readonly TimeSpan SlowFlush = TimeSpan.FromSeconds(1);
 
     private readonly HoldingWriter _writer = new(inner.Writer, reservation.NewChunks());
+    private int _flushBytes = MinFlushBytes;
+    private int _unflushedBytes;
 
     public PipeWriter Writer => _writer;
 
@@ -31,9 +40,9 @@ internal sealed class HeldBody(IHttpResponseBodyFeature inner, ResponseReservati
             Lengthen(_writer.Held.Start, keyValues.Bytes);
         }
 
-        if (await Send(_writer.Held, context) && keyValues is not null)
+        if (await Send(_writer.Held, context) && (keyValues is null || await Send(keyValues, context)) && _unflushedBytes > 0)
         {
-            await Send(keyValues, context);
+            await Flush(context);
         }
     }
 
@@ -56,11 +65,13 @@ internal sealed class HeldBody(IHttpResponseBodyFeature inner, ResponseReservati
     // Returns false if the client accepts no more data.
     private async Task<bool> Send(ResponseChunks chunks, HttpContext context)
     {
-        foreach (var chunk in chunks.Take())
+        foreach (var part in chunks.Take())
         {
-            var sending = Write(chunk, context.RequestAborted);
-            await LargeResponses.WaitForChunk(sending, context);
-            if ((await sending).IsCompleted)
+            // Without a size hint, Kestrel would split the body into blocks of 4 KiB.
+            part.CopyTo(inner.Writer.GetMemory(part.Length));
+            inner.Writer.Advance(part.Length);
+            _unflushedBytes += part.Length;
+            if (_unflushedBytes >= _flushBytes && !await Flush(context))
             {
                 return false;
             }
@@ -69,19 +80,14 @@ internal sealed class HeldBody(IHttpResponseBodyFeature inner, ResponseReservati
         return true;
     }
 
-    private async Task<FlushResult> Write(ReadOnlyMemory<byte> chunk, CancellationToken cancellationToken)
+    private async Task<bool> Flush(HttpContext context)
     {
-        FlushResult result = default;
-        while (!chunk.IsEmpty && !result.IsCompleted)
-        {
-            var bytes = Math.Min(chunk.Length, BlockBytes);
-            chunk[..bytes].CopyTo(inner.Writer.GetMemory(bytes));
-            inner.Writer.Advance(bytes);
-            chunk = chunk[bytes..];
-            result = await inner.Writer.FlushAsync(cancellationToken);
-        }
-
-        return result;
+        var start = time.GetTimestamp();
+        var flushing = inner.Writer.FlushAsync(context.RequestAborted).AsTask();
+        await LargeResponses.WaitForChunk(flushing, context);
+        _flushBytes = time.GetElapsedTime(start) < SlowFlush ? Math.Min(2 * _flushBytes, MaxFlushBytes) : MinFlushBytes;
+        _unflushedBytes = 0;
+        return !(await flushing).IsCompleted;
     }
 
     private sealed class HoldingWriter(PipeWriter outer, ResponseChunks held) : PipeWriter

@@ -11,6 +11,9 @@ namespace Granary.Hosting.Listening;
 /// <summary>Opens the listeners, each for its purpose, with limits that protect against idle or greedy clients.</summary>
 internal static class Listeners
 {
+    /// <summary>The unsent bytes of a response from which a flush waits. With less, a snapshot stalls every few frames.</summary>
+    public const int ResponseBufferBytes = 256 << 10;
+
     // Kestrel doubles its limit to bound the streams that it still tracks, in an int: more would turn into a small bound.
     private const uint MaxStreamsPerConnection = 1 << 29;
 
@@ -37,9 +40,7 @@ internal static class Listeners
         kestrel.RequestHeaderEncodingSelector = RequestHeaderEncodings.Select;
         kestrel.Limits.MaxRequestHeaderCount = MaxHeaderCount;
         kestrel.Limits.MaxRequestBodySize = null;
-
-        // Per connection. With less, a bulk response, especially a snapshot, stalls every few frames.
-        kestrel.Limits.MaxResponseBufferSize = 256 << 10;
+        kestrel.Limits.MaxResponseBufferSize = ResponseBufferBytes;
         kestrel.Limits.MinRequestBodyDataRate = null;
         kestrel.Limits.MinResponseDataRate = null;
         kestrel.Limits.KeepAliveTimeout = options.IdleConnectionTimeout;

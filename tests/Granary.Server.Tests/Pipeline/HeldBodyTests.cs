@@ -1,0 +1,52 @@
+using System.Buffers;
+using Granary.Grains.KeyRanges;
+using Granary.Hosting.GrpcTransport;
+using Microsoft.AspNetCore.Http;
+using Microsoft.Extensions.Time.Testing;
+
+namespace Granary.Server.Tests.Pipeline;
+
+public sealed class HeldBodyTests
+{
+    private const int BodyBytes = 8 << 20;
+
+    [Fact]
+    public async Task A_client_that_keeps_up_gets_a_large_response_in_few_bounded_flushes()
+    {
+        var flushes = await Send(TimeSpan.FromMilliseconds(10));
+        Assert.InRange(flushes.Count, 1, 7);
+        Assert.InRange(flushes[0], 1, 320 << 10);
+        Assert.InRange(flushes.Max(), 1, 2 << 20);
+    }
+
+    [Fact]
+    public async Task A_slow_client_gets_only_small_flushes() => Assert.InRange((await Send(TimeSpan.FromSeconds(2))).Max(), 1, 320 << 10);
+
+    // Returns the size of each flush.
+    private static async Task<List<long>> Send(TimeSpan timePerFlush)
+    {
+        var content = new byte[BodyBytes];
+        new Random(1).NextBytes(content);
+        var time = new FakeTimeProvider();
+        using var client = new ClientStream(() => time.Advance(timePerFlush));
+        using var reservation = new ResponseReservation(new ResponseBudget(BodyBytes, maxReading: 1));
+        var body = new HeldBody(new StreamResponseBodyFeature(client), reservation, time);
+        body.Writer.Write(content);
+
+        await body.Send(new DefaultHttpContext());
+
+        Assert.True(content.AsSpan().SequenceEqual(client.ToArray()));
+        return client.Flushes;
+    }
+
+    private sealed class ClientStream(Action onFlush) : MemoryStream
+    {
+        public List<long> Flushes { get; } = [];
+
+        public override void Flush()
+        {
+            Flushes.Add(Length - Flushes.Sum());
+            onFlush();
+        }
+    }
+}
