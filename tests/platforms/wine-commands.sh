@@ -76,6 +76,7 @@ a_backup_is_restored() {
   eventually wine "$exe" backup verify "$2"
   etcdctl put greeting hello >/dev/null
   stop
+  refuses 'at most 180 characters' backup restore "$2" --output "C:\\$(printf '%0190d' 0)\\snapshot.db"
   wine "$exe" backup restore "$2" --data-dir 'C:\restored' </dev/null >/dev/null
   serve --data-dir 'C:\restored'
   has_greeting

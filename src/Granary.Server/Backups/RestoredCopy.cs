@@ -1,6 +1,7 @@
 using Granary.Backup.Restoring;
 using Granary.Platform;
 using Granary.Server.Commands;
+using Granary.Settings;
 using Granary.Storage.Replicas;
 using Granary.Storage.Stores.Rocks;
 
@@ -14,7 +15,15 @@ internal sealed class RestoredCopy : IDisposable
     /// <param name="parent">The directory in which the temporary one is created.</param>
     public RestoredCopy(string parent)
     {
-        Directory = Path.Combine(Path.GetFullPath(parent), $"granary-restore-{Guid.NewGuid():N}");
+        // RocksDB opens files such as granary-restore-GUID/store/OPTIONS-000007.dbtmp in it.
+        const int MaxInnerLength = 79;
+        var (path, maxLength) = (Path.GetFullPath(parent), SystemPaths.MaxNativeLength - MaxInnerLength);
+        if (path.Length > maxLength)
+        {
+            throw new SettingsException($"cannot restore in {path}: choose a directory with a path of at most {maxLength} characters");
+        }
+
+        Directory = Path.Combine(path, $"granary-restore-{Guid.NewGuid():N}");
         PrivateFiles.CreateDirectory(Directory);
     }
 
