@@ -21,6 +21,10 @@ internal sealed class RpcMetrics
     private static readonly (string Path, string Name)[] StreamApis =
         [("/etcdserverpb.Watch/Watch", "watch"), ("/etcdserverpb.Lease/LeaseKeepAlive", "lease-keepalive")];
 
+    // The same as etcd's. OpenTelemetry's default buckets are meant for milliseconds.
+    private static readonly InstrumentAdvice<double> Buckets =
+        new() { HistogramBucketBoundaries = [0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10] };
+
     private readonly FrozenDictionary<string, RpcMethodMetrics> _methods;
     private readonly ConcurrentDictionary<(string Version, bool IsStream), StrongBox> _clients = new();
     private readonly Histogram<double>? _handling;
@@ -38,7 +42,7 @@ internal sealed class RpcMetrics
         meter.CreateObservableCounter("etcd_server_client_requests_total", ClientRequests, description: "Client requests, by the API version that the client reports.");
         meter.CreateObservableCounter("etcd_network_server_stream_failures_total", StreamFailures, description: "Streams that ended with an error that the client did not cause.");
         _handling = withDurations
-            ? meter.CreateHistogram<double>("grpc_server_handling_seconds", description: "Duration of RPCs, in seconds.")
+            ? meter.CreateHistogram<double>("grpc_server_handling_seconds", description: "Duration of RPCs, in seconds.", advice: Buckets)
             : null;
     }
 

@@ -68,6 +68,24 @@ public sealed partial class MetricsTests
     }
 
     [Fact]
+    public async Task The_durations_of_calls_have_the_buckets_of_etcd()
+    {
+        await using var etcd = await TestSupport.Server.Start(Product.Etcd, Stop, "--metrics=extensive");
+        await using var server = await InProcessServer.Start(Stop, options => options with { ExtensiveMetrics = true });
+        using var client = new HttpClient();
+        var expected = Bounds(await client.GetStringAsync(new Uri(new Uri(etcd.Address), "metrics"), Stop));
+
+        Assert.NotEmpty(expected);
+        Assert.Equal(expected, Bounds(await ScrapeAfterUse(server)));
+
+        static List<string> Bounds(string page) =>
+        [
+            .. page.Split('\n').Where(line => line.StartsWith("grpc_server_handling_seconds_bucket", StringComparison.Ordinal))
+                .Select(line => line.Split("le=\"")[1].Split('"')[0]).Distinct(),
+        ];
+    }
+
+    [Fact]
     public async Task Promtool_accepts_our_metric_names()
     {
         await using var server = await InProcessServer.Start(Stop);
