@@ -23,8 +23,6 @@ internal sealed class HeldBody(IHttpResponseBodyFeature inner, ResponseReservati
     private static readonly TimeSpan SlowFlush = TimeSpan.FromSeconds(1);
 
     private readonly HoldingWriter _writer = new(inner.Writer, reservation.NewChunks());
-    private int _flushBytes = MinFlushBytes;
-    private int _unflushedBytes;
 
     public PipeWriter Writer => _writer;
 
@@ -40,10 +38,7 @@ internal sealed class HeldBody(IHttpResponseBodyFeature inner, ResponseReservati
             Lengthen(_writer.Held.Start, keyValues.Bytes);
         }
 
-        if (await Send(_writer.Held, context) && (keyValues is null || await Send(keyValues, context)) && _unflushedBytes > 0)
-        {
-            await Flush(context);
-        }
+        await Send(_writer.Held.Take().Concat(keyValues?.Take() ?? []), context);
     }
 
     public void DisableBuffering() => inner.DisableBuffering();
@@ -62,31 +57,41 @@ internal sealed class HeldBody(IHttpResponseBodyFeature inner, ResponseReservati
         BinaryPrimitives.WriteUInt32BigEndian(length, checked((uint)(BinaryPrimitives.ReadUInt32BigEndian(length) + bytes)));
     }
 
-    // Returns false if the client accepts no more data.
-    private async Task<bool> Send(ResponseChunks chunks, HttpContext context)
+    private async Task Send(IEnumerable<ReadOnlyMemory<byte>> parts, HttpContext context)
     {
-        foreach (var part in chunks.Take())
+        var (flushBytes, unflushedBytes) = (MinFlushBytes, 0);
+        foreach (var part in parts)
         {
             // Without a size hint, Kestrel would split the body into blocks of 4 KiB.
             part.CopyTo(inner.Writer.GetMemory(part.Length));
             inner.Writer.Advance(part.Length);
-            _unflushedBytes += part.Length;
-            if (_unflushedBytes >= _flushBytes && !await Flush(context))
+            unflushedBytes += part.Length;
+            if (unflushedBytes < flushBytes)
             {
-                return false;
+                continue;
             }
+
+            var start = time.GetTimestamp();
+            if (!await Flush(context))
+            {
+                return;
+            }
+
+            flushBytes = time.GetElapsedTime(start) < SlowFlush ? Math.Min(2 * flushBytes, MaxFlushBytes) : MinFlushBytes;
+            unflushedBytes = 0;
         }
 
-        return true;
+        if (unflushedBytes > 0)
+        {
+            await Flush(context);
+        }
     }
 
+    // Returns false if the client accepts no more data.
     private async Task<bool> Flush(HttpContext context)
     {
-        var start = time.GetTimestamp();
         var flushing = inner.Writer.FlushAsync(context.RequestAborted).AsTask();
         await LargeResponses.WaitForChunk(flushing, context);
-        _flushBytes = time.GetElapsedTime(start) < SlowFlush ? Math.Min(2 * _flushBytes, MaxFlushBytes) : MinFlushBytes;
-        _unflushedBytes = 0;
         return !(await flushing).IsCompleted;
     }
 
