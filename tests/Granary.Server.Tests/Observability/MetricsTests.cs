@@ -72,8 +72,7 @@ public sealed partial class MetricsTests
     {
         await using var etcd = await TestSupport.Server.Start(Product.Etcd, Stop, "--metrics=extensive");
         await using var server = await InProcessServer.Start(Stop, options => options with { ExtensiveMetrics = true });
-        using var client = new HttpClient();
-        var expected = Bounds(await client.GetStringAsync(new Uri(new Uri(etcd.Address), "metrics"), Stop));
+        var expected = Bounds(await Http.GetStringAsync(etcd.Address + "/metrics", Stop));
 
         Assert.NotEmpty(expected);
         Assert.Equal(expected, Bounds(await ScrapeAfterUse(server)));
