@@ -35,14 +35,24 @@ public sealed class LeadershipTests
         Assert.Equal(isStale, await cluster.TryRead(old, bound.Token));
     }
 
-    [Fact]
-    public async Task A_failed_request_to_the_last_follower_does_not_depose_the_leader()
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task A_failed_request_to_the_last_follower_does_not_depose_the_leader(bool isOtherSilent)
     {
         await using var cluster = new SimulatedCluster(3) { Times = Times };
         await cluster.StartAll();
         var leader = await cluster.Converge();
         var followers = cluster.Running.Where(process => process != leader).ToList();
-        await cluster.Crash(followers[0].Id);
+        if (isOtherSilent)
+        {
+            cluster.Isolate(followers[0].Id);
+        }
+        else
+        {
+            await cluster.Crash(followers[0].Id);
+        }
+
         await cluster.Write();
         var (term, appends) = (leader.Log.Term, 0);
         cluster.Network.BeforeDelivery = (to, request) =>
@@ -56,6 +66,28 @@ public sealed class LeadershipTests
         }
 
         Assert.Equal(term, leader.Log.Term);
+    }
+
+    [Fact]
+    public async Task A_follower_catches_up_without_waiting_for_the_retries_to_a_failed_one()
+    {
+        // The retries would outlast the test, and each request carries one entry.
+        await using var cluster = new SimulatedCluster(3)
+        {
+            Times = Times with { ElectionTimeout = TimeSpan.FromHours(1) },
+            MaxBatchBytes = SimulatedCluster.PayloadBytes,
+        };
+        await cluster.StartAll();
+        var leader = await cluster.Converge();
+        var followers = cluster.Running.Where(process => process != leader).ToList();
+        cluster.Network.BeforeDelivery = (to, _) => to == followers[0].Id ? throw new IOException("refused") : Task.CompletedTask;
+        for (var i = 0; i < 10; i++)
+        {
+            await cluster.Write();
+        }
+
+        cluster.Network.BeforeDelivery = (to, _) => to == followers[1].Id ? throw new IOException("refused") : Task.CompletedTask;
+        Assert.Same(leader, (await cluster.Write()).Leader);
     }
 
     [Fact]

@@ -12,6 +12,9 @@ internal sealed class LibraryBatch(LogSlice slice, bool isPartial) : IReadOnlyLi
 
     public bool IsPartial => isPartial;
 
+    /// <summary>The last entry that the library asked for.</summary>
+    public long RequestedEnd { get; init; }
+
     public int Count => slice.Snapshot is null ? slice.Entries.Count : 1;
 
     public LibraryEntry this[int index] => slice.Snapshot is { } snapshot ? LibraryEntry.Of(snapshot) : new LibraryEntry(slice.Entries[index]);

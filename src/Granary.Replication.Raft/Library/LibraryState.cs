@@ -109,6 +109,7 @@ internal sealed class LibraryState : WriteAheadLog, IPersistentState
             slice = new LogSlice(null, [new RaftEntry(0, EntryKind.Data, default)]);
         }
 
-        return reader.ReadAsync<LibraryEntry, LibraryBatch>(new LibraryBatch(slice, isPartial: startIndex + slice.Entries.Count <= endIndex), slice.Snapshot?.Index, token);
+        var batch = new LibraryBatch(slice, isPartial: startIndex + slice.Entries.Count <= endIndex) { RequestedEnd = endIndex };
+        return reader.ReadAsync<LibraryEntry, LibraryBatch>(batch, slice.Snapshot?.Index, token);
     }
 }

@@ -24,6 +24,9 @@ internal sealed class Peer(LibraryCluster cluster, RaftLog log, ulong memberId, 
 
     private long _roundEnd;
 
+    // Whether the voter's last response did not count toward the commit index.
+    private volatile bool _isCatchingUp;
+
     // The last request for a vote, which may outlast the election.
     private volatile Task _vote = Task.CompletedTask;
 
@@ -79,7 +82,8 @@ internal sealed class Peer(LibraryCluster cluster, RaftLog log, ulong memberId, 
         long term, TList entries, long prevLogIndex, long prevLogTerm, long commitIndex, CancellationToken token)
     {
         var batch = (LibraryBatch)(object)entries;
-        var response = await Replicate(new RaftRequest.Append(options.MemberId, term, prevLogIndex, prevLogTerm, batch.Entries, commitIndex), batch.IsPartial, token);
+        var request = new RaftRequest.Append(options.MemberId, term, prevLogIndex, prevLogTerm, batch.Entries, commitIndex);
+        var response = await Replicate(request, batch, token);
         if (!response.IsAccepted)
         {
             cluster.OnRejected(term);
@@ -90,13 +94,16 @@ internal sealed class Peer(LibraryCluster cluster, RaftLog log, ulong memberId, 
         }
 
         var lastTerm = batch.Entries.Count > 0 ? batch.Entries[^1].Term : prevLogTerm;
-        return new() { Term = response.Term, Value = new() { Result = ResultOf(response, lastTerm == term, batch.IsPartial), LastIndex = response.LastPossibleMatch } };
+        var result = ResultOf(response, lastTerm == term, batch.IsPartial);
+        _isCatchingUp = result != HeartbeatResult.ReplicatedWithLeaderTerm;
+        return new() { Term = response.Term, Value = new() { Result = result, LastIndex = response.LastPossibleMatch } };
     }
 
     public async Task<Result<HeartbeatResult>> InstallSnapshotAsync(
         long term, IRaftLogEntry snapshot, long snapshotIndex, IDataTransferObject configuration, long configurationVersion, CancellationToken token)
     {
         var response = await Send(new RaftRequest.Snapshot(options.MemberId, term, ((LibraryEntry)snapshot).Snapshot!), token);
+        _isCatchingUp = true;
         return new() { Term = response.Term, Value = ResultOf(response, snapshot.Term == term, isPartial: true) };
     }
 
@@ -147,10 +154,10 @@ internal sealed class Peer(LibraryCluster cluster, RaftLog log, ulong memberId, 
     // The library sends each round to a voter on its own, so a slow voter would flush once per round and lag by its whole queue. A request therefore also
     // carries the later entries, and the rounds that it has covered need none. Such a round ends before the last entry sent, so it started before that
     // request was sent, and the response confirms leadership for it too.
-    private async Task<RaftResponse> Replicate(RaftRequest.Append request, bool isPartial, CancellationToken token)
+    private async Task<RaftResponse> Replicate(RaftRequest.Append request, LibraryBatch batch, CancellationToken token)
     {
         var end = request.PreviousIndex + request.Entries.Count;
-        if (!isPartial && _acknowledged.Term == request.Term && end < _acknowledged.Index)
+        if (!batch.IsPartial && _acknowledged.Term == request.Term && end < _acknowledged.Index)
         {
             token.ThrowIfCancellationRequested();
             return new RaftResponse(request.Term, IsAccepted: true);
@@ -161,7 +168,7 @@ internal sealed class Peer(LibraryCluster cluster, RaftLog log, ulong memberId, 
         {
             request = empty;
         }
-        else if (!isPartial && end < log.LastIndex
+        else if (!batch.IsPartial && end < log.LastIndex
             && log.Read(request.PreviousIndex + 1, long.MaxValue, options.MaxBatchBytes).Entries is var all
             && all.Count > request.Entries.Count)
         {
@@ -170,10 +177,10 @@ internal sealed class Peer(LibraryCluster cluster, RaftLog log, ulong memberId, 
 
         // A silent voter is known as such once its vote has timed out, which is much sooner than this request would.
         await _vote.WaitAsync(token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        var response = await SendWithRetries(request, token);
+        var response = await SendWithRetries(request, batch.RequestedEnd, token);
         if (!response.IsAccepted && response.Term <= request.Term && Rewind(request, response.LastPossibleMatch) is { } rewound)
         {
-            response = await SendWithRetries(request = rewound, token);
+            response = await SendWithRetries(request = rewound, batch.RequestedEnd, token);
         }
 
         _acknowledged = response.IsAccepted ? (request.Term, request.PreviousIndex + request.Entries.Count) : default;
@@ -196,8 +203,8 @@ internal sealed class Peer(LibraryCluster cluster, RaftLog log, ulong memberId, 
             : null;
     }
 
-    // The library steps down after one round without a majority. A voter that the majority needs gets the election timeout instead.
-    private async Task<RaftResponse> SendWithRetries(RaftRequest.Append request, CancellationToken token)
+    // The library steps down after one round without a majority. A voter that the majority may need gets the election timeout instead.
+    private async Task<RaftResponse> SendWithRetries(RaftRequest.Append request, long requestedEnd, CancellationToken token)
     {
         var start = options.Clock.GetTimestamp();
         while (true)
@@ -213,8 +220,13 @@ internal sealed class Peer(LibraryCluster cluster, RaftLog log, ulong memberId, 
         }
 
         bool IsNeeded() => cluster.Progress.HasResponded(memberId, options.Times.ElectionTimeout)
-            && 2 * log.Voters.Ids.Count(id => id == memberId || cluster.Progress.HasFailed(id)) >= log.Voters.Ids.Count;
+            && 2 * cluster.Members.Count(peer => peer != this && peer.IsResponsive(request.Term, requestedEnd)) <= cluster.Members.Count;
     }
+
+    // A voter that has not failed may be silent until its request times out, so it counts only once it has acknowledged a later entry.
+    // A voter that is catching up counts without that, because its next round cannot start until the retries have ended.
+    private bool IsResponsive(long term, long requestedEnd) =>
+        !IsRemote || (!cluster.Progress.HasFailed(memberId) && (_isCatchingUp || cluster.Progress.MatchOf(memberId, term) > requestedEnd));
 
     private async Task<RaftResponse> Send(RaftRequest request, CancellationToken token)
     {
