@@ -1,6 +1,5 @@
+using System.IO.Pipelines;
 using Granary.Grains.KeyRanges;
-using Grpc.Core;
-using Microsoft.AspNetCore.Http.Features;
 
 namespace Granary.Gateway;
 
@@ -10,37 +9,80 @@ namespace Granary.Gateway;
 /// </summary>
 internal static class LargeResponses
 {
+    /// <summary>The unsent bytes of a response from which a flush waits. With less, a snapshot stalls every few frames.</summary>
+    public const int BufferBytes = 256 << 10;
+
     // Kestrel copies each write, and retains the memory for it.
     private const int ChunkBytes = 64 << 10;
 
+    // Each flush passes through the thread pool's queue several times, so on a busy server their number determines the response's latency.
+    // Kestrel holds a copy of the flushed bytes outside the response budget, so only a client that keeps up gets large flushes.
+    private const int MinFlushBytes = BufferBytes;
+    private const int MaxFlushBytes = 2 << 20;
+
+    private static readonly TimeSpan SlowFlush = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan WaitTimeout = TimeSpan.FromSeconds(20);
 
     /// <summary>Writes a whole response body.</summary>
-    public static async Task Write(ReadOnlyMemory<byte> body, HttpContext http)
+    /// <exception cref="OperationCanceledException">The client has disconnected, or was disconnected.</exception>
+    public static Task Write(ReadOnlyMemory<byte> body, HttpContext http) =>
+        Write([body], http.Response.BodyWriter, http, TimeProvider.System);
+
+    /// <summary>Writes a whole response body. Each part is copied before the next one is requested.</summary>
+    /// <exception cref="OperationCanceledException">The client has disconnected, or was disconnected.</exception>
+    public static async Task Write(IEnumerable<ReadOnlyMemory<byte>> parts, PipeWriter writer, HttpContext http, TimeProvider time)
     {
-        for (var at = 0; at < body.Length; at += ChunkBytes)
+        var (flushBytes, unflushedBytes) = (MinFlushBytes, 0);
+        foreach (var chunk in parts.SelectMany(ChunksOf))
         {
-            var sending = http.Response.Body.WriteAsync(body.Slice(at, Math.Min(ChunkBytes, body.Length - at)), http.RequestAborted).AsTask();
-            await WaitForChunk(sending, http);
-            await sending;
+            // Without a size hint, Kestrel would split the body into blocks of 4 KiB.
+            chunk.CopyTo(writer.GetMemory(chunk.Length));
+            writer.Advance(chunk.Length);
+            unflushedBytes += chunk.Length;
+            if (unflushedBytes < flushBytes)
+            {
+                continue;
+            }
+
+            var start = time.GetTimestamp();
+            if (!await Flush(writer, http))
+            {
+                return;
+            }
+
+            flushBytes = time.GetElapsedTime(start) < SlowFlush ? Math.Min(2 * flushBytes, MaxFlushBytes) : MinFlushBytes;
+            unflushedBytes = 0;
+        }
+
+        if (unflushedBytes > 0)
+        {
+            await Flush(writer, http);
         }
     }
 
-    /// <summary>
-    /// Waits until a chunk has been written. A client that reads nothing for a long time is disconnected if other responses are waiting for memory.
-    /// </summary>
-    /// <exception cref="OperationCanceledException">The client has disconnected, or was disconnected.</exception>
-    public static async Task WaitForChunk(Task sending, HttpContext context)
+    private static IEnumerable<ReadOnlyMemory<byte>> ChunksOf(ReadOnlyMemory<byte> part)
     {
-        while (!sending.IsCompleted)
+        for (var at = 0; at < part.Length; at += ChunkBytes)
         {
-            await sending.WaitAsync(WaitTimeout, context.RequestAborted).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-            context.RequestAborted.ThrowIfCancellationRequested();
-            if (!sending.IsCompleted && context.RequestServices.GetRequiredService<ResponseBudget>().WaitingCount > 0)
+            yield return part.Slice(at, Math.Min(ChunkBytes, part.Length - at));
+        }
+    }
+
+    // Returns false if the client accepts no more data. A client that takes long is disconnected if other responses are waiting for memory.
+    private static async Task<bool> Flush(PipeWriter writer, HttpContext http)
+    {
+        var flushing = writer.FlushAsync(http.RequestAborted).AsTask();
+        while (!flushing.IsCompleted)
+        {
+            await ((Task)flushing).WaitAsync(WaitTimeout, http.RequestAborted).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            http.RequestAborted.ThrowIfCancellationRequested();
+            if (!flushing.IsCompleted && http.RequestServices.GetRequiredService<ResponseBudget>().WaitingCount > 0)
             {
-                context.Abort();
+                http.Abort();
                 throw new OperationCanceledException("The client is not reading its response while other large responses wait for memory.");
             }
         }
+
+        return !(await flushing).IsCompleted;
     }
 }

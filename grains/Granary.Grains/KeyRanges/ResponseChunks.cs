@@ -9,9 +9,6 @@ public sealed class ResponseChunks(ResponseBudget budget) : IBufferWriter<byte>
     // The fields before a response's key-values are small.
     private const int FirstChunkBytes = 4096;
 
-    // The size of each write to the client.
-    private const int SentBytes = 64 << 10;
-
     private readonly Queue<(byte[] Bytes, int Length)> _full = new();
     private byte[] _current = [];
     private int _length;
@@ -52,10 +49,7 @@ public sealed class ResponseChunks(ResponseBudget budget) : IBufferWriter<byte>
         EndChunk();
         while (_full.TryDequeue(out var chunk))
         {
-            for (var at = 0; at < chunk.Length; at += SentBytes)
-            {
-                yield return chunk.Bytes.AsMemory(at, Math.Min(SentBytes, chunk.Length - at));
-            }
+            yield return chunk.Bytes.AsMemory(0, chunk.Length);
 
             // Deliberately skipped if the enumeration is abandoned, because the writer may not have noticed the cancellation yet.
             Interlocked.Add(ref _heldBytes, -chunk.Bytes.Length);

@@ -2,12 +2,11 @@ using System.Buffers.Binary;
 using System.IO.Pipelines;
 using Granary.Gateway;
 using Granary.Grains.KeyRanges;
-using Granary.Hosting.Listening;
 using Microsoft.AspNetCore.Http.Features;
 
 namespace Granary.Hosting.GrpcTransport;
 
-/// <summary>A response body that is buffered until <see cref="Send(HttpContext)"/> transmits it at the client's pace.</summary>
+/// <summary>A response body that is buffered until <see cref="Send"/> transmits it at the client's pace.</summary>
 /// <param name="inner">The body that the client gets.</param>
 /// <param name="reservation">The response's reservation. Its encoded key-values, if any, are appended to the message that the library
 /// writes.</param>
@@ -15,13 +14,6 @@ namespace Granary.Hosting.GrpcTransport;
 internal sealed class HeldBody(IHttpResponseBodyFeature inner, ResponseReservation reservation, TimeProvider time)
     : IHttpResponseBodyFeature
 {
-    // Each flush passes through the thread pool's queue several times, so on a busy server their number determines the response's latency.
-    // Kestrel holds a copy of the flushed bytes outside the response budget, so only a client that keeps up gets large flushes.
-    private const int MinFlushBytes = Listeners.ResponseBufferBytes;
-    private const int MaxFlushBytes = 2 << 20;
-
-    private static readonly TimeSpan SlowFlush = TimeSpan.FromSeconds(1);
-
     private readonly HoldingWriter _writer = new(inner.Writer, reservation.NewChunks());
 
     public PipeWriter Writer => _writer;
@@ -38,7 +30,7 @@ internal sealed class HeldBody(IHttpResponseBodyFeature inner, ResponseReservati
             Lengthen(_writer.Held.Start, keyValues.Bytes);
         }
 
-        await Send(_writer.Held.Take().Concat(keyValues?.Take() ?? []), context);
+        await LargeResponses.Write(_writer.Held.Take().Concat(keyValues?.Take() ?? []), inner.Writer, context, time);
     }
 
     public void DisableBuffering() => inner.DisableBuffering();
@@ -55,44 +47,6 @@ internal sealed class HeldBody(IHttpResponseBodyFeature inner, ResponseReservati
     {
         var length = message[1..];
         BinaryPrimitives.WriteUInt32BigEndian(length, checked((uint)(BinaryPrimitives.ReadUInt32BigEndian(length) + bytes)));
-    }
-
-    private async Task Send(IEnumerable<ReadOnlyMemory<byte>> parts, HttpContext context)
-    {
-        var (flushBytes, unflushedBytes) = (MinFlushBytes, 0);
-        foreach (var part in parts)
-        {
-            // Without a size hint, Kestrel would split the body into blocks of 4 KiB.
-            part.CopyTo(inner.Writer.GetMemory(part.Length));
-            inner.Writer.Advance(part.Length);
-            unflushedBytes += part.Length;
-            if (unflushedBytes < flushBytes)
-            {
-                continue;
-            }
-
-            var start = time.GetTimestamp();
-            if (!await Flush(context))
-            {
-                return;
-            }
-
-            flushBytes = time.GetElapsedTime(start) < SlowFlush ? Math.Min(2 * flushBytes, MaxFlushBytes) : MinFlushBytes;
-            unflushedBytes = 0;
-        }
-
-        if (unflushedBytes > 0)
-        {
-            await Flush(context);
-        }
-    }
-
-    // Returns false if the client accepts no more data.
-    private async Task<bool> Flush(HttpContext context)
-    {
-        var flushing = inner.Writer.FlushAsync(context.RequestAborted).AsTask();
-        await LargeResponses.WaitForChunk(flushing, context);
-        return !(await flushing).IsCompleted;
     }
 
     private sealed class HoldingWriter(PipeWriter outer, ResponseChunks held) : PipeWriter

@@ -1,5 +1,6 @@
 using System.Net;
 using System.Net.Sockets;
+using Granary.Gateway;
 using Granary.Platform;
 using Granary.Security.Tls;
 using Granary.Settings;
@@ -11,9 +12,6 @@ namespace Granary.Hosting.Listening;
 /// <summary>Opens the listeners, each for its purpose, with limits that protect against idle or greedy clients.</summary>
 internal static class Listeners
 {
-    /// <summary>The unsent bytes of a response from which a flush waits. With less, a snapshot stalls every few frames.</summary>
-    public const int ResponseBufferBytes = 256 << 10;
-
     // Kestrel doubles its limit to bound the streams that it still tracks, in an int: more would turn into a small bound.
     private const uint MaxStreamsPerConnection = 1 << 29;
 
@@ -40,7 +38,7 @@ internal static class Listeners
         kestrel.RequestHeaderEncodingSelector = RequestHeaderEncodings.Select;
         kestrel.Limits.MaxRequestHeaderCount = MaxHeaderCount;
         kestrel.Limits.MaxRequestBodySize = null;
-        kestrel.Limits.MaxResponseBufferSize = ResponseBufferBytes;
+        kestrel.Limits.MaxResponseBufferSize = LargeResponses.BufferBytes;
         kestrel.Limits.MinRequestBodyDataRate = null;
         kestrel.Limits.MinResponseDataRate = null;
         kestrel.Limits.KeepAliveTimeout = options.IdleConnectionTimeout;

@@ -1,4 +1,5 @@
 using System.Buffers;
+using Granary.Gateway;
 using Granary.Grains.KeyRanges;
 using Granary.Hosting.GrpcTransport;
 using Microsoft.AspNetCore.Http;
@@ -6,7 +7,7 @@ using Microsoft.Extensions.Time.Testing;
 
 namespace Granary.Server.Tests.Pipeline;
 
-public sealed class HeldBodyTests
+public sealed class ResponseFlushTests
 {
     private const int BodyBytes = 8 << 20;
 
@@ -22,11 +23,31 @@ public sealed class HeldBodyTests
     [Fact]
     public async Task A_slow_client_gets_only_small_flushes() => Assert.InRange((await Send(TimeSpan.FromSeconds(2))).Max(), 1, 320 << 10);
 
-    // Returns the size of each flush.
-    private static async Task<List<long>> Send(TimeSpan timePerFlush)
+    [Fact]
+    public async Task The_gateway_sends_a_large_response_in_few_bounded_flushes()
+    {
+        var content = NewContent();
+        using var client = new ClientStream(static () => { });
+        var http = new DefaultHttpContext { Response = { Body = client } };
+
+        await new HttpResponder(http).Write(content);
+
+        Assert.True(content.AsSpan().SequenceEqual(client.ToArray()));
+        Assert.InRange(client.Flushes.Count, 1, BodyBytes / LargeResponses.BufferBytes);
+        Assert.InRange(client.Flushes.Max(), 1, 2 << 20);
+    }
+
+    private static byte[] NewContent()
     {
         var content = new byte[BodyBytes];
         new Random(1).NextBytes(content);
+        return content;
+    }
+
+    // Returns the size of each flush.
+    private static async Task<List<long>> Send(TimeSpan timePerFlush)
+    {
+        var content = NewContent();
         var time = new FakeTimeProvider();
         using var client = new ClientStream(() => time.Advance(timePerFlush));
         using var reservation = new ResponseReservation(new ResponseBudget(BodyBytes, maxReading: 1));
