@@ -71,17 +71,17 @@ public sealed class LeadershipTests
     [Fact]
     public async Task A_follower_catches_up_without_waiting_for_the_retries_to_a_failed_one()
     {
-        // The retries would outlast the test, and each request carries one entry.
+        // The retries would outlast the test, and the follower needs several rounds.
         await using var cluster = new SimulatedCluster(3)
         {
             Times = Times with { ElectionTimeout = TimeSpan.FromHours(1) },
-            MaxBatchBytes = SimulatedCluster.PayloadBytes,
+            MaxBatchBytes = 5 * SimulatedCluster.PayloadBytes,
         };
         await cluster.StartAll();
         var leader = await cluster.Converge();
         var followers = cluster.Running.Where(process => process != leader).ToList();
         cluster.Network.BeforeDelivery = (to, _) => to == followers[0].Id ? throw new IOException("refused") : Task.CompletedTask;
-        for (var i = 0; i < 10; i++)
+        for (var i = 0; i < 100; i++)
         {
             await cluster.Write();
         }
