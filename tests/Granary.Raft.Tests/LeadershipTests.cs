@@ -68,15 +68,18 @@ public sealed class LeadershipTests
         Assert.Equal(term, leader.Log.Term);
     }
 
-    [Fact]
-    public async Task A_follower_catches_up_without_waiting_for_the_retries_to_a_failed_one()
+    [Theory]
+    [InlineData(3)]
+    [InlineData(4)]
+    public async Task A_follower_catches_up_without_waiting_for_the_retries_to_a_failed_one(int voters)
     {
         // The retries would outlast the test, and the follower needs several rounds.
-        await using var cluster = new SimulatedCluster(3)
+        await using var cluster = new SimulatedCluster(voters)
         {
             Times = Times with { ElectionTimeout = TimeSpan.FromHours(1) },
             MaxBatchBytes = 5 * SimulatedCluster.PayloadBytes,
         };
+        AllowOneCandidate(cluster);
         await cluster.StartAll();
         var leader = await cluster.Converge();
         var followers = cluster.Running.Where(process => process != leader).ToList();
@@ -96,7 +99,12 @@ public sealed class LeadershipTests
         // No request times out during the test.
         await using var cluster = new SimulatedCluster(3) { Times = Times with { ElectionTimeout = TimeSpan.FromHours(1) } };
         cluster.Isolate(3);
+        AllowOneCandidate(cluster);
         await cluster.StartAll();
         Assert.NotEqual(3UL, (await cluster.Write()).Leader.Id);
     }
+
+    // If a second founder deposed the first leader, the next election would wait for the election timeout.
+    private static void AllowOneCandidate(SimulatedCluster cluster) => cluster.Network.BeforeDelivery = static (_, request) =>
+        request is RaftRequest.PreVote { From: not 1 } ? throw new IOException("refused") : Task.CompletedTask;
 }

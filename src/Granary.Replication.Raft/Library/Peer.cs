@@ -220,13 +220,20 @@ internal sealed class Peer(LibraryCluster cluster, RaftLog log, ulong memberId, 
         }
 
         bool IsNeeded() => cluster.Progress.HasResponded(memberId, options.Times.ElectionTimeout)
-            && 2 * cluster.Members.Count(peer => peer != this && peer.IsResponsive(request.Term, requestedEnd)) <= cluster.Members.Count;
+            && !OthersSuffice(request.Term, requestedEnd);
     }
 
     // A voter that has not failed may be silent until its request times out, so it counts only once it has acknowledged a later entry.
-    // A voter that is catching up counts without that, because its next round cannot start until the retries have ended.
-    private bool IsResponsive(long term, long requestedEnd) =>
-        !IsRemote || (!cluster.Progress.HasFailed(memberId) && (_isCatchingUp || cluster.Progress.MatchOf(memberId, term) > requestedEnd));
+    // That is not required while a voter is catching up, because the next round may then be unable to start until the retries have ended.
+    private bool OthersSuffice(long term, long requestedEnd)
+    {
+        var voters = cluster.Members;
+        var others = voters.Where(peer => peer != this && !cluster.Progress.HasFailed(peer.MemberId)).ToList();
+        var responsive = others.Exists(static peer => peer._isCatchingUp)
+            ? others.Count
+            : others.Count(peer => !peer.IsRemote || cluster.Progress.MatchOf(peer.MemberId, term) > requestedEnd);
+        return 2 * responsive > voters.Count;
+    }
 
     private async Task<RaftResponse> Send(RaftRequest request, CancellationToken token)
     {
