@@ -1,22 +1,26 @@
 using Google.Protobuf;
 using Granary.Api.Calls;
+using Granary.Api.Routing;
 using Granary.Mvcc.Auth;
 using Granary.Mvcc.Errors;
 using Granary.Protos;
 using Granary.Protos.Admin;
+using Granary.Replication.Roles;
 using Granary.Storage.Replicas;
 
 namespace Granary.Api.Identity;
 
 /// <summary>Identifies the caller by the call's token, otherwise by the connection's certificate. An in-process call specifies its caller itself.</summary>
-internal sealed class Callers(Replica replica, ITokens tokens, ExternalTokens? external = null)
+internal sealed class Callers(Replica replica, ITokens tokens, ILeadership leadership, ReadBarrier barrier, ExternalTokens? external = null)
 {
-    /// <summary>Validates an identity provider's token, which may have to wait for a key. The other methods rely on its result.</summary>
+    /// <summary>
+    /// Waits for what the call's token needs: a later auth state, or an identity provider's key. The other methods rely on its result.
+    /// </summary>
     /// <returns>Null if there is nothing to wait for; otherwise a task that never fails.</returns>
     public Task? Identify(CallContext call, IMessage? request) =>
-        external is not null && (replica.State.Auth.IsEnabled || request is WhoAmIRequest)
-            ? external.Identify(call, request as AuthenticateRequest)
-            : null;
+        MayHaveMissedAuthEnable(call) ? CatchUp(call.CancellationToken)
+        : replica.State.Auth.IsEnabled || request is WhoAmIRequest ? external?.Identify(call, request as AuthenticateRequest)
+        : null;
 
     /// <summary>The caller; anonymous if authentication is disabled, whatever token the call has.</summary>
     /// <exception cref="EtcdException">The call has an invalid token.</exception>
@@ -59,6 +63,14 @@ internal sealed class Callers(Replica replica, ITokens tokens, ExternalTokens? e
 
     /// <summary>The caller of a token that was issued to or presented by an earlier call; null if it is no longer valid.</summary>
     public Caller? OfToken(string token) => external?.FindCached(token) ?? tokens.Find(replica.State.Auth, token);
+
+    // A lagging follower would ignore the token, and the call would then be rejected as anonymous.
+    private bool MayHaveMissedAuthEnable(CallContext call) =>
+        leadership.IsCluster && replica.State is { Auth.IsEnabled: false } state && SimpleTokens.IndexOf(call.Token) > state.AppliedIndex;
+
+    // It does not wait for the token's own index, which a restored cluster may never reach.
+    private async Task CatchUp(CancellationToken cancellationToken) =>
+        await barrier.Pass(cancellationToken).AsTask().ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
 
     // Null if the token is invalid.
     private Caller? Find(CallContext call)

@@ -1,4 +1,5 @@
 using System.Collections.Concurrent;
+using System.Globalization;
 using System.Security.Cryptography;
 using Google.Protobuf;
 using Granary.Grains.Identity;
@@ -21,6 +22,10 @@ internal sealed class SimpleTokens(TimeSpan timeToLive, TimeProvider time) : ITo
     // The hash is seeded per process, so the duration of a lookup reveals nothing about the existing tokens.
     private readonly ConcurrentDictionary<string, HeldSession> _sessions = new(StringComparer.Ordinal);
     private long _sweptAt = time.GetTimestamp();
+
+    /// <summary>The log index at which a token claims to have been issued; 0 if it has another form.</summary>
+    public static long IndexOf(string? token) => token is { Length: > LetterCount } && token[LetterCount] == '.'
+        && long.TryParse(token.AsSpan(LetterCount + 1), NumberStyles.None, CultureInfo.InvariantCulture, out var index) ? index : 0;
 
     public string Assign(AuthState auth, User user, long index)
     {

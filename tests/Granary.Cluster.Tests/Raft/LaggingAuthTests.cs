@@ -1,0 +1,40 @@
+using Grpc.Core;
+
+namespace Granary.Cluster.Tests.Raft;
+
+/// <summary>Calls with a token at a follower that has not applied the latest changes to authentication.</summary>
+public sealed class LaggingAuthTests : RaftTest
+{
+    [Fact]
+    public async Task A_follower_does_not_ignore_a_token_before_it_learns_that_authentication_is_enabled()
+    {
+        var group = await Found(3, "--bcrypt-cost=4");
+        var leader = await group.AwaitLeader(Generous, Stop);
+        var follower = AnyBut(group, leader);
+        await Write(follower, "key", "value");
+        group.Partition(follower, group.Servers.Where(server => server != follower));
+        await AuthSetup.Enable(leader, Stop);
+        var (kv, key) = (new KV.KVClient(follower.Channel), Utf8Text.Bytes("key"));
+
+        using var read = kv.RangeAsync(new RangeRequest { Key = key }, await LogIn(leader), DateTime.UtcNow + Generous, Stop);
+
+        // This call follows on the same connection, and needs no token yet.
+        await kv.RangeAsync(new RangeRequest { Key = key, Serializable = true }, cancellationToken: Stop);
+        group.Heal();
+
+        // A follower that has missed the login rejects the token, so that the client logs in again.
+        if (await Record.ExceptionAsync(() => read.ResponseAsync) is { } failure)
+        {
+            Assert.Equal("etcdserver: invalid auth token", Assert.IsType<RpcException>(failure).Status.Detail);
+        }
+
+        Assert.Single((await kv.RangeAsync(new RangeRequest { Key = key }, await LogIn(follower), cancellationToken: Stop)).Kvs);
+    }
+
+    private static async Task<Metadata> LogIn(Server server)
+    {
+        var request = new AuthenticateRequest { Name = "root", Password = "root" };
+        var login = await new Protos.Auth.AuthClient(server.Channel).AuthenticateAsync(request, cancellationToken: Stop);
+        return new Metadata { { "token", login.Token } };
+    }
+}
