@@ -3,6 +3,7 @@ using Google.Protobuf;
 using Granary.Model;
 using Granary.Protos;
 using Granary.Storage.Replicas;
+using Granary.Storage.Stores;
 
 namespace Granary.Storage.Tests;
 
@@ -105,6 +106,39 @@ public sealed class RocksReplicaTests() : ReplicaTests(onDisk: true)
         Assert.True(
             SpinWait.SpinUntil(() => Bytes(place.StoreDirectory) < before / 10, Generous),
             $"{Bytes(place.StoreDirectory)} of {before} bytes are left");
+    }
+
+    [Fact]
+    public void A_compaction_step_does_not_delete_the_range_of_an_earlier_step_again()
+    {
+        using var place = new StorePlace(onDisk: true);
+        using var replica = new Replica(place.Open());
+        var history = new History(replica);
+        for (var i = 0; i < 20; i++)
+        {
+            history.Write(Put("k" + i, "v"));
+        }
+
+        history.Compact(21);
+        var (compaction, marker) = (new PhysicalCompaction(replica, 5), StoredEvent.Key(2, 0));
+        Assert.False(compaction.Step());
+        Assert.False(HasEvent(marker));
+        using (var batch = replica.Store.CreateBatch())
+        {
+            batch.Put(Family.Events, marker, "marker"u8);
+            replica.Store.Write(batch);
+        }
+
+        Assert.False(compaction.Step());
+
+        Assert.True(HasEvent(marker));
+        Assert.False(HasEvent(StoredEvent.Key(6, 0)));
+
+        bool HasEvent(byte[] key)
+        {
+            using var snapshot = replica.Store.Snapshot();
+            return snapshot.Read(Family.Events, key, 0, static (_, _) => "") is not null;
+        }
     }
 
     private static long Bytes(string directory) => new DirectoryInfo(directory).GetFiles("*.sst").Sum(Length);

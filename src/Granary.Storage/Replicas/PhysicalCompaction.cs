@@ -94,7 +94,15 @@ public sealed class PhysicalCompaction(Replica replica, int eventsPerStep)
         var position = done ? new EventPosition(target) : EventPosition.Behind(last!.Value);
 
         // The events of the compacted revision itself stay: a watch may still start there.
-        batch.DeleteRange(Family.Events, StoredEvent.Key(0, 0), StoredEvent.Key(Math.Min(position.Revision, target), 0));
+        var end = Math.Min(position.Revision, target);
+
+        // Only the last step covers the earlier ones. RocksDB splits n nested range deletions into n²/2 parts after each new one.
+        var start = done ? 0 : _position.Revision;
+        if (start < end)
+        {
+            batch.DeleteRange(Family.Events, StoredEvent.Key(start, 0), StoredEvent.Key(end, 0));
+        }
+
         if (done)
         {
             var value = new byte[8];
