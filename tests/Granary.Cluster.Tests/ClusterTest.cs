@@ -1,4 +1,5 @@
 using Google.Protobuf;
+using Grpc.Core;
 using Grpc.Net.Client;
 
 namespace Granary.Cluster.Tests;
@@ -18,6 +19,14 @@ public abstract class ClusterTest
             new PutRequest { Key = ByteString.CopyFromUtf8(key), Value = ByteString.CopyFromUtf8(value) },
             deadline: DateTime.UtcNow + (deadline ?? Generous),
             cancellationToken: Stop)).Header.Revision;
+
+    /// <summary>Returns the metadata for root's calls.</summary>
+    protected static async Task<Metadata> LogInAsRoot(Server server, string password)
+    {
+        var request = new AuthenticateRequest { Name = "root", Password = password };
+        var login = await new Protos.Auth.AuthClient(server.Channel).AuthenticateAsync(request, cancellationToken: Stop);
+        return new Metadata { { "token", login.Token } };
+    }
 
     protected static async Task<KeyValue?> Get(Server server, string key, bool isSerializable = false) =>
         (await new KV.KVClient(server.Channel).RangeAsync(

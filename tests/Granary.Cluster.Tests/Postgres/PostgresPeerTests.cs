@@ -105,7 +105,7 @@ public sealed class PostgresPeerTests : PostgresTest
         await MustShareTokens();
 
         // One member loaded from its disk the state that the other built by applying records.
-        var headers = new Metadata { { "token", await Token(second) } };
+        var headers = await LogInAsRoot(second, "r");
         await auth.UserAddAsync(new AuthUserAddRequest { Name = "late", Password = "l" }, headers, cancellationToken: Stop);
         await second.Stop(Stop);
         await second.StartAgain(Stop);
@@ -121,14 +121,11 @@ public sealed class PostgresPeerTests : PostgresTest
         {
             foreach (var (giver, other) in ((Server, Server)[])[(first, second), (second, first)])
             {
-                var token = new Metadata { { "token", await Token(giver) } };
+                var token = await LogInAsRoot(giver, "r");
                 await new KV.KVClient(other.Channel).PutAsync(new PutRequest { Key = ByteString.CopyFromUtf8("a") }, token, cancellationToken: Stop);
                 await new KV.KVClient(giver.Channel).RangeAsync(new RangeRequest { Key = ByteString.CopyFromUtf8("a") }, token, cancellationToken: Stop);
             }
         }
-
-        static async Task<string> Token(Server giver) =>
-            (await new Auth.AuthClient(giver.Channel).AuthenticateAsync(new AuthenticateRequest { Name = "root", Password = "r" }, cancellationToken: Stop)).Token;
     }
 
     [Fact]

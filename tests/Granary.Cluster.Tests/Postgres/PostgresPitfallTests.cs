@@ -34,8 +34,7 @@ public sealed class PostgresPitfallTests : PostgresTest
             var before = refused;
             await auth.AuthEnableAsync(new AuthEnableRequest(), cancellationToken: Stop);
             await Eventually.Holds("writes are refused", () => Task.FromResult(refused > before + 10), Generous, Stop);
-            var token = (await auth.AuthenticateAsync(new AuthenticateRequest { Name = "root", Password = "r" }, cancellationToken: Stop)).Token;
-            await auth.AuthDisableAsync(new AuthDisableRequest(), new Metadata { { "token", token } }, cancellationToken: Stop);
+            await auth.AuthDisableAsync(new AuthDisableRequest(), await LogInAsRoot(servers[0], "r"), cancellationToken: Stop);
             var then = written.ToArray();
             await Eventually.Holds("everybody writes", () => Task.FromResult(written.Zip(then).All(static pair => pair.First > pair.Second)), Generous, Stop);
         }

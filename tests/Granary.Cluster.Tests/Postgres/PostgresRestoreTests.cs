@@ -1,5 +1,4 @@
 using Google.Protobuf;
-using Grpc.Core;
 
 namespace Granary.Cluster.Tests.Postgres;
 
@@ -37,7 +36,7 @@ public sealed class PostgresRestoreTests : PostgresTest
         await first.StartAgain(Stop);
         File.Delete(snapshot);
         var second = await Follower();
-        var headers = await LogIn(second);
+        var headers = await LogInAsRoot(second, "secret");
         var kv = new KV.KVClient(second.Channel);
         var all = await kv.RangeAsync(new RangeRequest { Key = ByteString.CopyFromUtf8("k"), RangeEnd = ByteString.CopyFromUtf8("l") }, headers, cancellationToken: Stop);
         Assert.Equal((Values, Values + 1), ((int)all.Count, (int)all.Header.Revision));
@@ -50,7 +49,7 @@ public sealed class PostgresRestoreTests : PostgresTest
         await Eventually.Holds("the other one leads", () => Database.IsLedBy(second, Stop), Generous, Stop);
         Assert.Equal(Values + 2, (await kv.PutAsync(new PutRequest { Key = ByteString.CopyFromUtf8("new") }, headers, cancellationToken: Stop)).Header.Revision);
         await first.StartAgain(Stop);
-        headers = await LogIn(first);
+        headers = await LogInAsRoot(first, "secret");
         Assert.Equal(1, (await new KV.KVClient(first.Channel).RangeAsync(new RangeRequest { Key = ByteString.CopyFromUtf8("new") }, headers, cancellationToken: Stop)).Count);
     }
 
@@ -89,12 +88,6 @@ public sealed class PostgresRestoreTests : PostgresTest
         Assert.Equal(0, (await Tool.Etcdctl(server, Stop, "--user", "root:secret", "snapshot", "save", file)).ExitCode);
         return file;
     }
-
-    private static async Task<Metadata> LogIn(Server server) =>
-    [
-        new("token", (await new Protos.Auth.AuthClient(server.Channel).AuthenticateAsync(
-            new AuthenticateRequest { Name = "root", Password = "secret" }, cancellationToken: Stop)).Token),
-    ];
 
     private async Task<Server> Restored(string snapshot)
     {

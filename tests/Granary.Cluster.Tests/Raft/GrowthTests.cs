@@ -57,8 +57,7 @@ public sealed class GrowthTests : RaftTest
         var first = (await Found(1, "--bcrypt-cost=4")).Servers[0];
         await Etcdctl(first, "user", "add", "root:r");
         await Etcdctl(first, "auth", "enable");
-        var login = await new Auth.AuthClient(first.Channel).AuthenticateAsync(new() { Name = "root", Password = "r" }, null, null, Stop);
-        var call = new CallOptions([new("token", login.Token)], cancellationToken: Stop);
+        var call = new CallOptions(await LogInAsRoot(first, "r"), cancellationToken: Stop);
         var (kv, key) = (new KV.KVClient(first.Channel), ByteString.CopyFromUtf8("a"));
         var lease = await new Lease.LeaseClient(first.Channel).LeaseGrantAsync(new() { TTL = 5 }, call);
         await kv.PutAsync(new() { Key = key, Lease = lease.ID }, call);

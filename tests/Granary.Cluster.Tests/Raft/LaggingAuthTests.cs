@@ -16,7 +16,7 @@ public sealed class LaggingAuthTests : RaftTest
         await AuthSetup.Enable(leader, Stop);
         var (kv, key) = (new KV.KVClient(follower.Channel), Utf8Text.Bytes("key"));
 
-        using var read = kv.RangeAsync(new RangeRequest { Key = key }, await LogIn(leader), DateTime.UtcNow + Generous, Stop);
+        using var read = kv.RangeAsync(new RangeRequest { Key = key }, await LogInAsRoot(leader, "root"), DateTime.UtcNow + Generous, Stop);
 
         // This call follows on the same connection, and needs no token yet.
         await kv.RangeAsync(new RangeRequest { Key = key, Serializable = true }, cancellationToken: Stop);
@@ -28,13 +28,7 @@ public sealed class LaggingAuthTests : RaftTest
             Assert.Equal("etcdserver: invalid auth token", Assert.IsType<RpcException>(failure).Status.Detail);
         }
 
-        Assert.Single((await kv.RangeAsync(new RangeRequest { Key = key }, await LogIn(follower), cancellationToken: Stop)).Kvs);
-    }
-
-    private static async Task<Metadata> LogIn(Server server)
-    {
-        var request = new AuthenticateRequest { Name = "root", Password = "root" };
-        var login = await new Protos.Auth.AuthClient(server.Channel).AuthenticateAsync(request, cancellationToken: Stop);
-        return new Metadata { { "token", login.Token } };
+        var headers = await LogInAsRoot(follower, "root");
+        Assert.Single((await kv.RangeAsync(new RangeRequest { Key = key }, headers, cancellationToken: Stop)).Kvs);
     }
 }
