@@ -1,11 +1,12 @@
 using System.Buffers;
+using System.Runtime.InteropServices;
 
 namespace Granary.Snapshots.Bolt;
 
 /// <summary>
 /// Writes a bbolt database sequentially, with only a few pages in memory. The first pages refer to the last ones, so the same records are
 /// added twice: first to a writer without an output, which computes the <see cref="BoltLayout"/>, then to one that is given that layout.
-/// A bucket's records must be added in key order. Pages are filled completely. As in etcd, the freelist is not stored.
+/// A bucket's records must be added in key order. As in etcd, the freelist is not stored.
 /// </summary>
 public sealed class BoltWriter
 {
@@ -69,7 +70,7 @@ public sealed class BoltWriter
     /// Appends a record to the current bucket. Returns a span for the key followed by the value, which the caller must fill immediately.
     /// The span is empty when planning.
     /// </summary>
-    public Span<byte> Add(int keyBytes, int valueBytes) => Add(0, keyBytes, valueBytes, 0);
+    public Span<byte> Add(int keyBytes, int valueBytes) => Add(0, keyBytes, valueBytes, 0, mayStartPage: true);
 
     public void Add(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value)
     {
@@ -119,19 +120,21 @@ public sealed class BoltWriter
             : throw new InvalidOperationException($"The database was planned with the layout {_layout} but written with {layout}.");
     }
 
-    private Span<byte> Add(int level, int keyBytes, int valueBytes, long page)
+    private Span<byte> Add(int level, int keyBytes, int valueBytes, long page, bool mayStartPage)
     {
         var node = _levels[level];
-        if (node.Count > 0 && node.Bytes + BoltPage.ElementBytes + keyBytes + valueBytes > PageBytes)
+
+        // bbolt panics when it rebalances the only child of a branch.
+        if (mayStartPage && node.Count >= (level == 0 ? 1 : 2) && node.IsFullFor(keyBytes + valueBytes))
         {
-            Flush(level);
+            Flush(level, isLast: false);
         }
 
         return node.Add(keyBytes, valueBytes, page, withBytes: _output is not null);
     }
 
     /// <summary>Writes the unfinished page of a level, and adds a branch element for it to the level above.</summary>
-    private void Flush(int level)
+    private void Flush(int level, bool isLast)
     {
         var node = _levels[level];
         var keyBytes = node.FirstKeyBytes;
@@ -145,7 +148,8 @@ public sealed class BoltWriter
             }
         }
 
-        var space = Add(level + 1, keyBytes, 0, number);
+        // The last page of a level would be the only child of a new branch.
+        var space = Add(level + 1, keyBytes, 0, number, mayStartPage: !isLast);
         if (!space.IsEmpty)
         {
             node.Data[..keyBytes].CopyTo(space);
@@ -159,7 +163,7 @@ public sealed class BoltWriter
     {
         for (var level = 0; level + 1 < _height; level++)
         {
-            Flush(level);
+            Flush(level, isLast: true);
         }
 
         var root = WritePage(_height - 1);
@@ -170,12 +174,11 @@ public sealed class BoltWriter
     private long WritePage(int level)
     {
         var node = _levels[level];
-        var pages = (node.Bytes + PageBytes - 1) / PageBytes;
         var number = _nextPage;
-        _nextPage += pages;
+        _nextPage += node.Pages;
         if (_output is not null)
         {
-            var bytes = pages * PageBytes;
+            var bytes = node.Pages * PageBytes;
             Write(node, level == 0, number, _output.GetSpan(bytes)[..bytes]);
             _output.Advance(bytes);
         }
@@ -208,28 +211,41 @@ public sealed class BoltWriter
         target[(element + node.DataBytes)..].Clear();
     }
 
-    /// <summary>A page that is being filled.</summary>
+    /// <summary>A page that is being filled, with its overflow pages.</summary>
     private sealed class Node
     {
-        private readonly (int KeyBytes, int ValueBytes, long Page)[] _elements = new (int, int, long)[PageBytes / BoltPage.ElementBytes];
+        private readonly List<(int KeyBytes, int ValueBytes, long Page)> _elements = [];
         private byte[] _data = new byte[PageBytes];
 
-        public int Count { get; private set; }
+        public int Count => _elements.Count;
 
         public int DataBytes { get; private set; }
 
         public int Bytes => BoltPage.HeaderBytes + (Count * BoltPage.ElementBytes) + DataBytes;
 
+        public int Pages => (Bytes + PageBytes - 1) / PageBytes;
+
         public int FirstKeyBytes => _elements[0].KeyBytes;
 
-        public ReadOnlySpan<(int KeyBytes, int ValueBytes, long Page)> Elements => _elements.AsSpan(0, Count);
+        public ReadOnlySpan<(int KeyBytes, int ValueBytes, long Page)> Elements => CollectionsMarshal.AsSpan(_elements);
 
         public Span<byte> Data => _data;
+
+        /// <summary>
+        /// Whether a record belongs in the next node. A node grows instead while more than an eighth of it is padding, which ends at
+        /// eight pages. Otherwise records of just over half a page, or just over one, would take twice their size.
+        /// </summary>
+        public bool IsFullFor(int recordBytes)
+        {
+            var capacity = Pages * PageBytes;
+            var padding = capacity - Bytes;
+            return padding < BoltPage.ElementBytes + recordBytes && padding <= capacity / 8;
+        }
 
         public Span<byte> Add(int keyBytes, int valueBytes, long page, bool withBytes)
         {
             var start = DataBytes;
-            _elements[Count++] = (keyBytes, valueBytes, page);
+            _elements.Add((keyBytes, valueBytes, page));
             DataBytes += keyBytes + valueBytes;
             if (!withBytes)
             {
@@ -238,8 +254,7 @@ public sealed class BoltWriter
 
             if (_data.Length < DataBytes)
             {
-                // Only a record on a page of its own exceeds the page size, so there is no earlier data to copy.
-                _data = new byte[DataBytes];
+                Array.Resize(ref _data, Pages * PageBytes);
             }
 
             return _data.AsSpan(start, DataBytes - start);
@@ -247,7 +262,7 @@ public sealed class BoltWriter
 
         public void Clear()
         {
-            Count = 0;
+            _elements.Clear();
             DataBytes = 0;
             if (_data.Length > 1 << 20)
             {

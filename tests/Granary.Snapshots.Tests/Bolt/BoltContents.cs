@@ -8,7 +8,7 @@ namespace Granary.Snapshots.Tests.Bolt;
 /// <summary>Buckets by name with records by key, to be written to a file and read from one.</summary>
 public sealed class BoltContents : SortedDictionary<string, SortedDictionary<byte[], byte[]>>
 {
-    private static readonly Comparer<byte[]> KeyOrder = Comparer<byte[]>.Create((x, y) => x.AsSpan().SequenceCompareTo(y));
+    public static readonly Comparer<byte[]> KeyOrder = Comparer<byte[]>.Create((x, y) => x.AsSpan().SequenceCompareTo(y));
 
     private static readonly Gen<byte[]> Value = Gen.Frequency(
         (6, Gen.Byte.Array[0, 40]), (3, Gen.Byte.Array[100, 400]), (1, Gen.Int[3900, 4200].SelectMany(n => Gen.Byte.Array[n])), (1, Gen.Byte.Array[9000, 13000]));

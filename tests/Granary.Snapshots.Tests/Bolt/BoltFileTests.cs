@@ -25,6 +25,17 @@ public sealed class BoltFileTests : IDisposable
             File.Delete(path);
         }, iter: 150);
 
+    // The names of users and roles are keys.
+    [Fact]
+    public void Keys_that_fill_a_page_are_read_back() => Gen.Byte.Array[2000, 9000].Array[2, 40].Sample(
+        keys =>
+        {
+            var contents = new BoltContents { ["names"] = new(keys.ToDictionary(key => key, _ => new byte[1]), BoltContents.KeyOrder) };
+            var path = NewPath();
+            File.WriteAllBytes(path, contents.Write());
+            BoltContents.Read(path).MustEqual(contents);
+        }, iter: 20);
+
     [Fact]
     public void A_file_that_was_changed_anywhere_is_refused_or_read_and_no_more() => Gen.Select(BoltContents.Any, Gen.Int[0, int.MaxValue].Array[200], Gen.Byte[1, 255]).Sample(
         (contents, places, change) =>
