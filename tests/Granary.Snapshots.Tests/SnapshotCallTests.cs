@@ -15,7 +15,7 @@ public sealed class SnapshotCallTests : SnapshotTest
         await using var server = await Server.Start(Product.Granary, Stop);
         for (var i = 0; i < 10; i++)
         {
-            await Put(server, $"key{i}", new string('v', 50_000));
+            await Put(server, $"key{i}", new string('v', i == 5 ? 1_000_000 : 50_000));
         }
 
         using var call = new Maintenance.MaintenanceClient(server.Channel).Snapshot(new SnapshotRequest(), cancellationToken: Stop);
@@ -31,6 +31,7 @@ public sealed class SnapshotCallTests : SnapshotTest
         {
             left -= (ulong)part.Blob.Length;
             Assert.Equal(left, part.RemainingBytes);
+            Assert.InRange(part.Blob.Length, 1, 128 << 10);
             Assert.Null(part.Header);
             Assert.Matches(@"^3\.\d+\.\d+$", part.Version);
         }

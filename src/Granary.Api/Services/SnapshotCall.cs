@@ -21,6 +21,9 @@ internal sealed class SnapshotCall(
 {
     private const int BlobBytes = 64 << 10;
 
+    // A large value, or all users and roles, come in one buffer, which may exceed the message limit of a client.
+    private const int MaxBlobBytes = 2 * BlobBytes;
+
     // Enough for the producer and the sender to work for a while before one waits for the other.
     private const int Buffers = 16;
 
@@ -78,8 +81,13 @@ internal sealed class SnapshotCall(
             var left = export.Layout.SizeBytes;
             await foreach (var blob in full.Reader.ReadAllAsync(cancellationToken))
             {
-                left -= blob.Count;
-                await Send(blob, left);
+                for (var start = 0; start < blob.Count; start += MaxBlobBytes)
+                {
+                    var part = blob.AsMemory(start, Math.Min(MaxBlobBytes, blob.Count - start));
+                    left -= part.Length;
+                    await Send(part, left);
+                }
+
                 empty.Writer.TryWrite(blob.Array!);
             }
         }
