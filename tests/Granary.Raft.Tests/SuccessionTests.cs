@@ -1,9 +1,10 @@
+using System.Collections.Concurrent;
 using Granary.Raft.Tests.Simulation;
 using Granary.Replication.Raft.Transport;
 
 namespace Granary.Raft.Tests;
 
-/// <summary>Early elections after a leader has exited. The election timeout is so long that the library's timers never start one.</summary>
+/// <summary>Early elections after a leader has exited or resigned. The election timeout is too long for any other election.</summary>
 [Collection(nameof(SimulatedCluster))]
 public sealed class SuccessionTests
 {
@@ -34,6 +35,32 @@ public sealed class SuccessionTests
 
         Assert.Contains(cluster.Running, follower => follower.Log.TermAt(follower.Log.LastIndex) > term);
         await cluster.Converge();
+        Assert.Empty(cluster.Checker.Violations);
+    }
+
+    [Fact]
+    public async Task A_chosen_successor_asks_the_voters_that_it_could_not_reach_earlier()
+    {
+        await using var cluster = new SimulatedCluster(3) { Times = new() { ElectionTimeout = TimeSpan.FromMinutes(10) } };
+        var pinged = new ConcurrentDictionary<ulong, bool>();
+        cluster.Network.BeforeDelivery = (to, request) =>
+        {
+            if (request is RaftRequest.Ping { From: 1 })
+            {
+                pinged[to] = true;
+            }
+
+            return request.From == 1 ? throw new IOException("The connection was refused.") : Task.CompletedTask;
+        };
+        await cluster.Start(1);
+        await cluster.Until("the first founder has failed to reach both others", () => pinged.Count == 2);
+        await Task.WhenAll(cluster.Start(2), cluster.Start(3));
+        var leader = await cluster.Converge();
+        cluster.Network.BeforeDelivery = (_, _) => Task.CompletedTask;
+
+        await leader.Term!.Resign(1);
+
+        Assert.Equal(1UL, (await cluster.Write()).Leader.Id);
         Assert.Empty(cluster.Checker.Violations);
     }
 }

@@ -65,6 +65,8 @@ internal sealed class Peer(LibraryCluster cluster, RaftLog log, ulong memberId, 
         return new ClusterMemberId(bytes);
     }
 
+    public void ForgetFailure() => link?.ForgetFailure();
+
     public async Task<Result<PreVoteResult>> PreVoteAsync(long term, long lastLogIndex, long lastLogTerm, CancellationToken token)
     {
         var response = await AskForVote(term, cluster.NewPreVote(lastLogIndex, lastLogTerm), token);

@@ -77,6 +77,12 @@ internal sealed class RequestHandler(LibraryCluster cluster, RaftLog log, VotePr
         promise.Release();
         if (request.Successor == options.MemberId)
         {
+            // This is the only attempt, and a follower sends nothing that would have shown it that a voter is back.
+            foreach (var voter in cluster.Members)
+            {
+                voter.ForgetFailure();
+            }
+
             await cluster.CampaignNow();
         }
 

@@ -25,6 +25,9 @@ internal sealed class PeerLink(IRaftTransport transport, ulong self, ulong membe
     private volatile bool _isSilent;
     private bool _isPinging;
 
+    /// <summary>Lets the next request through even if an earlier one has just failed.</summary>
+    public void ForgetFailure() => _isSilent = false;
+
     /// <exception cref="Exception">The member is unavailable.</exception>
     public async Task<RaftResponse> Send(RaftRequest request, CancellationToken cancellationToken)
     {
