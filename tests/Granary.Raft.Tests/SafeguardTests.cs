@@ -142,6 +142,9 @@ public sealed class SafeguardTests
         await cluster.Until("the leader has applied the write", () => leader.Applied >= index);
         await leader.Checkpoint();
         await cluster.Until("the lagging follower has the state", () => cluster.ProcessOf(lagging)!.HasOrFetches(leader.Log.Base, leader.Id));
+
+        // An earlier round that still retries would reach the follower before the round of the new entry does.
+        await cluster.Until("the leader has stopped retrying", () => leader.Term?.IsActive(lagging) is not true);
         victim = leader.Log.LastIndex + 1;
         await TryWriteBriefly(cluster, leader);
         released.SetResult();
