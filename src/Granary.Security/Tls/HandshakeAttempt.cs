@@ -1,9 +1,10 @@
 using System.Net;
+using System.Net.Security;
 using System.Security.Cryptography.X509Certificates;
 
 namespace Granary.Security.Tls;
 
-/// <summary>Collects what is known about one TLS handshake, for the log line if it fails.</summary>
+/// <summary>The state of one TLS handshake: its options, and the details for the log line if it fails.</summary>
 /// <param name="remote">The client's address.</param>
 internal sealed class HandshakeAttempt(EndPoint? remote)
 {
@@ -29,6 +30,8 @@ internal sealed class HandshakeAttempt(EndPoint? remote)
     public string? Reason { get; private set; }
 
     public bool HasSucceeded { get; set; }
+
+    public SslServerAuthenticationOptions? Options { get; set; }
 
     /// <summary>Routes the exception of a failed handshake to <see cref="Current"/>. Kestrel catches it, and exposes it only in a debug message.</summary>
     public static void CaptureFailures(ILoggingBuilder logging) =>

@@ -49,7 +49,10 @@ internal sealed partial class ServerTls
     public RejectionLog Rejections { get; }
 
     /// <summary>Returns the options for one handshake, which record in the attempt why a client is rejected.</summary>
-    public SslServerAuthenticationOptions ForHandshake(HandshakeAttempt attempt)
+    /// <remarks>After a HelloRetryRequest, .NET may ask again, and it then rejects any validation callback but the first.</remarks>
+    public SslServerAuthenticationOptions ForHandshake(HandshakeAttempt attempt) => attempt.Options ??= CreateOptions(attempt);
+
+    private SslServerAuthenticationOptions CreateOptions(HandshakeAttempt attempt)
     {
         if (_time.GetElapsedTime(Interlocked.Read(ref _lookedAt)) >= PollInterval && _looking.TryEnter())
         {

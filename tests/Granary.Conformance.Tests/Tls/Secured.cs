@@ -43,6 +43,12 @@ internal static class Secured
         return tls;
     }
 
+    /// <summary>Requests /version with OpenSSL's client, and returns all that it prints.</summary>
+    public static async Task<string> RequestWithOpenSsl(string address, string[] options) => (await Tool.End(
+        Tool.Start("openssl", ["s_client", "-ign_eof", "-connect", new Uri(address).Authority, .. options]),
+        Stop,
+        "GET /version HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n")).All;
+
     public static X509ChainPolicy Trust(string file)
     {
         var policy = new X509ChainPolicy { TrustMode = X509ChainTrustMode.CustomRootTrust, RevocationMode = X509RevocationMode.NoCheck };

@@ -140,12 +140,8 @@ public sealed class UnusualCertificateTests : IDisposable
     private Task<(Server Server, string Address)> Start(Product product, string trusted) => Secured.Start(
         product, new Authority(_directory, "server-ca"), ["--client-cert-auth", "--trusted-ca-file", In(trusted), "--client-crl-file", In("list.crl")]);
 
-    private async Task<string> Request(string address, string client, params string[] options) => (await Tool.End(
-        Tool.Start(
-            "openssl",
-            ["s_client", "-ign_eof", "-connect", new Uri(address).Authority, "-cert", In($"{client}.pem"), "-cert_chain", In($"{client}.pem"), "-key", In($"{client}.key"), .. options]),
-        Stop,
-        "GET /version HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n")).All;
+    private Task<string> Request(string address, string client, params string[] options) => Secured.RequestWithOpenSsl(
+        address, ["-cert", In($"{client}.pem"), "-cert_chain", In($"{client}.pem"), "-key", In($"{client}.key"), .. options]);
 
     private async Task<string> Issue(string name, string? issuer, string? subject = null, string extensions = ForClients, int? serial = null, string keyType = "ec")
     {
