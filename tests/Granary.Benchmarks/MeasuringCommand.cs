@@ -7,6 +7,8 @@ namespace Granary.Benchmarks;
 /// <summary>The parts common to all measuring commands: the Granary under test, and the report.</summary>
 internal static class MeasuringCommand
 {
+    private const int InterruptedExitCode = 130;
+
     public static bool IsNative => !File.Exists($"{GranaryProgram.UnderTest}.dll");
 
     /// <param name="name">The command's name.</param>
@@ -36,8 +38,18 @@ internal static class MeasuringCommand
             Console.WriteLine($"Granary: {build}. {Environment.ProcessorCount} CPUs, shared by server and load generator.");
             var report = new Report(await Conditions.Now(build, cancellationToken), Console.Out, parsed.GetValue(json), parsed.GetValue(chart));
             report.Save();
-            await run(parsed, parsed.GetValue(quick), report, cancellationToken);
+            try
+            {
+                await run(parsed, parsed.GetValue(quick), report, cancellationToken);
+            }
+            catch (Exception) when (cancellationToken.IsCancellationRequested)
+            {
+                await Console.Error.WriteLineAsync("The measurement was interrupted.");
+                return InterruptedExitCode;
+            }
+
             report.WriteTargets();
+            return 0;
         });
         return command;
     }

@@ -1,3 +1,6 @@
+using System.CommandLine;
 using Granary.Benchmarks;
 
-return await BenchCommand.Create().Parse(args).InvokeAsync();
+// After Ctrl-C, the default of two seconds is too short to stop the servers and delete a large store.
+var invocation = new InvocationConfiguration { ProcessTerminationTimeout = TimeSpan.FromMinutes(1) };
+return await BenchCommand.Create().Parse(args).InvokeAsync(invocation);

@@ -29,7 +29,8 @@ internal sealed class Rounds<T>(IReadOnlyList<T> other, IReadOnlyList<T> ours)
         async Task<T> Measure(TSubject subject)
         {
             var figures = await measure(subject);
-            await Console.Error.WriteLineAsync($"{subject}, {what}: {figures}");
+            var text = figures is object[] parts ? string.Join("; ", parts) : $"{figures}";
+            await Console.Error.WriteLineAsync($"{subject}, {what}: {text}");
             return figures;
         }
     }
