@@ -32,7 +32,8 @@ public interface IKeyspaceGrain : IGrainWithStringKey
     [Alias("Revoke")]
     ValueTask<LeaseRevokeResponse> Revoke(LeaseRevokeRequest request, [Immutable] Caller caller, CancellationToken cancellationToken);
 
-    [Alias("Compact")]
+    /// <summary>Compacts the history. A physical compaction has no bound on its duration, so only the caller's deadline applies.</summary>
+    [Alias("Compact"), ResponseTimeout("24.00:00:00")]
     ValueTask<CompactionResponse> Compact(CompactionRequest request, [Immutable] Caller caller, CancellationToken cancellationToken);
 
     /// <summary>Raises or disarms an alarm.</summary>

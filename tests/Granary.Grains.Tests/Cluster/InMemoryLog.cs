@@ -47,18 +47,14 @@ internal sealed class InMemoryLog(params Replica[] replicas) : ICommitLog
     {
         await ConfirmLeadership(CancellationToken.None);
         Interlocked.Increment(ref _appends);
-        if (_resumed is { } resumed)
-        {
-            _stalled.TrySetResult();
-            await resumed.Task;
-        }
-
+        await WaitWhileStalled();
         batch.Evaluation.MoveTo(replicas[0].State.Revision + 1);
         Array.ForEach(_logs, log => log.Apply(batch.Evaluation));
         return AppendOutcome.Committed;
     }
 
-    public Task Compact(long revision, Caller caller) => throw new NotSupportedException();
+    /// <summary>Waits as an append does, but keeps the history.</summary>
+    public Task Compact(long revision, Caller caller) => WaitWhileStalled();
 
     public Task Administer(LogRecord record, Caller caller) => throw new NotSupportedException();
 
@@ -67,4 +63,13 @@ internal sealed class InMemoryLog(params Replica[] replicas) : ICommitLog
     public bool IsFenced(WriteOrigin origin) => false;
 
     public Task ChangeAuth(Func<AuthState, AuthChange?> evaluate, WriteOrigin? origin = null) => throw new NotSupportedException();
+
+    private async Task WaitWhileStalled()
+    {
+        if (_resumed is { } resumed)
+        {
+            _stalled.TrySetResult();
+            await resumed.Task;
+        }
+    }
 }

@@ -27,7 +27,7 @@ internal sealed class TwoSilos : IAsyncDisposable
     private readonly Replica _followerReplica = new(new MemoryStore());
     private readonly InProcessTestCluster _cluster;
 
-    private TwoSilos(TimeProvider? leaderTime)
+    private TwoSilos(TimeProvider? leaderTime, TimeProvider? followerMessagingTime)
     {
         Log = new InMemoryLog(_leaderReplica, _followerReplica);
         var silos = 0;
@@ -46,6 +46,11 @@ internal sealed class TwoSilos : IAsyncDisposable
             if (isLeader && leaderTime is not null)
             {
                 silo.Services.AddSingleton(leaderTime);
+            }
+
+            if (!isLeader && followerMessagingTime is not null)
+            {
+                silo.Services.AddKeyedSingleton(TimeProviderNames.Messaging, followerMessagingTime);
             }
         });
         _cluster = builder.Build();
@@ -68,9 +73,10 @@ internal sealed class TwoSilos : IAsyncDisposable
     private static CancellationToken Stop => TestContext.Current.CancellationToken;
 
     /// <param name="leaderTime">The leader's clock; null for the system's.</param>
-    public static async Task<TwoSilos> Start(TimeProvider? leaderTime = null)
+    /// <param name="followerMessagingTime">The clock by which the follower's calls time out; null for the system's.</param>
+    public static async Task<TwoSilos> Start(TimeProvider? leaderTime = null, TimeProvider? followerMessagingTime = null)
     {
-        var silos = new TwoSilos(leaderTime);
+        var silos = new TwoSilos(leaderTime, followerMessagingTime);
         await silos._cluster.DeployAsync();
         ((FixedLeadership)silos.Follower.GetRequiredService<ILeadership>()).Follow(silos.Silo(isLeader: true).SiloAddress);
         return silos;

@@ -1,0 +1,34 @@
+using Granary.Grains.KeyRanges;
+using Granary.Grains.Tests.Cluster;
+using Granary.Mvcc.Auth;
+using Granary.Protos;
+using Microsoft.Extensions.Time.Testing;
+
+namespace Granary.Grains.Tests.KeyRanges;
+
+/// <summary>Calls from a follower to the leader's keyspace grain.</summary>
+public sealed class KeyspaceGrainTests
+{
+    private static CancellationToken Stop => TestContext.Current.CancellationToken;
+
+    [Fact]
+    public async Task A_compaction_outlasts_the_response_timeout_of_other_calls()
+    {
+        var time = new FakeTimeProvider(DateTimeOffset.UtcNow);
+        await using var silos = await TwoSilos.Start(followerMessagingTime: time);
+        var revision = (await silos.Put("key", Stop)).Header.Revision;
+        silos.Log.Stall();
+        var compaction = silos.Grains.GetGrain<IKeyspaceGrain>(KeyRangeGrainKey.OfKeyspace(TwoSilos.Term))
+            .Compact(new CompactionRequest { Revision = revision, Physical = true }, Caller.Server, Stop).AsTask();
+        await silos.Log.Stalled.WaitAsync(TwoSilos.Timeout, Stop);
+        var put = silos.Put("later", Stop);
+        await TwoSilos.WaitUntil("the put waits for the log", () => silos.Log.Appends == 2);
+
+        time.Advance(TimeSpan.FromHours(1));
+
+        await TwoSilos.WaitUntil("the put ends", () => put.IsCompleted);
+        await Assert.ThrowsAsync<TimeoutException>(() => put);
+        silos.Log.Resume();
+        Assert.InRange((await compaction.WaitAsync(TwoSilos.Timeout, Stop)).Header.Revision, revision, revision + 1);
+    }
+}
