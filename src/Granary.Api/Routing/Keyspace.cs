@@ -1,6 +1,7 @@
 using Google.Protobuf;
 using Granary.Grains.KeyRanges;
 using Granary.Mvcc.Auth;
+using Granary.Mvcc.Errors;
 using Granary.Mvcc.Keys;
 using Granary.Protos;
 using Granary.Replication.Roles;
@@ -87,28 +88,38 @@ internal sealed class Keyspace(GrainRouter router, LeaderCalls leaders, LocalMem
 
     public async Task<CompactionResponse> Compact(CompactionRequest request, Caller caller, CancellationToken cancellationToken)
     {
-        var isRebuilt = false;
-        var (response, leader) = await leaders.Once(
-            caller,
-            (leader, caller) => router.Keyspace(leader).Compact(request, caller, cancellationToken),
-            applied =>
-            {
-                isRebuilt = true;
-                return new CompactionResponse { Header = applied.NewHeader() };
-            },
-            cancellationToken);
-        if (isRebuilt && request.Physical)
+        try
         {
-            await compaction.Finished(cancellationToken);
+            var (response, leader) = await leaders.Once(
+                caller,
+                (leader, caller) => router.Keyspace(leader).Compact(request, caller, cancellationToken),
+                static applied => new CompactionResponse { Header = applied.NewHeader() },
+                cancellationToken);
+            await WaitLocally(isApplied: leader.IsOwn);
+            member.Complete(response.Header);
+            return response;
         }
-        else if (!leader.IsOwn)
+        catch (EtcdException exception) when (exception.Error == EtcdError.Compacted && request.Physical)
         {
-            // A compaction has no revision of its own to wait for, so use the read barrier.
-            await leaders.ConfirmLeadership(cancellationToken);
+            await WaitLocally(isApplied: false);
+            throw;
         }
 
-        member.Complete(response.Header);
-        return response;
+        async Task WaitLocally(bool isApplied)
+        {
+            if (!isApplied)
+            {
+                // A compaction has no revision of its own to wait for, so use the read barrier.
+                await leaders.ConfirmLeadership(cancellationToken);
+            }
+
+            // The grain waits only for the leader's store. etcd promises the removal from the store of the member that responds.
+            if (request.Physical)
+            {
+                compaction.Wake();
+                await compaction.Finished(cancellationToken);
+            }
+        }
     }
 
     /// <summary>Whether every operation of both branches is a plain range; a nested txn makes it a write, even an idle one.</summary>

@@ -85,7 +85,8 @@ public sealed class PhysicalCompaction(Replica replica, int eventsPerStep)
                 events.Put(@event.Revision, @event.Sub, @event.IsDelete, @event.ChangedKey.Span, @event.PreviousModRevision, []);
             }
 
-            removed += @event.PreviousModRevision != 0 ? 1 : 0;
+            // The previous compaction kept the events of its own revision, and has counted them.
+            removed += @event.PreviousModRevision != 0 && @event.Revision > DoneRevision ? 1 : 0;
 
             last = @event;
         }
