@@ -40,6 +40,8 @@ internal sealed class Endpoint : IDisposable
             UseCookies = false,
             EnableMultipleHttp2Connections = true,
             ConnectTimeout = options.ConnectTimeout,
+            PlaintextStreamFilter = static (context, _) =>
+                new(context.NegotiatedHttpVersion.Major == 2 ? new Http2HandshakeStream(context.PlaintextStream) : context.PlaintextStream),
             KeepAlivePingDelay = options.KeepAlivePingDelay,
             KeepAlivePingTimeout = options.KeepAlivePingTimeout,
 

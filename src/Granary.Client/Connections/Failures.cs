@@ -20,8 +20,14 @@ internal static class Failures
     public static bool IsCertainlyNotSent(RpcException exception) => exception.Status.DebugException switch
     {
         HttpRequestException { HttpRequestError: HttpRequestError.ConnectionError or HttpRequestError.NameResolutionError or HttpRequestError.SecureConnectionError } => true,
-        SocketException { SocketErrorCode: SocketError.ConnectionRefused } => true,
-        var other => IsConnectTimeout(other),
+
+        // .NET asks a new socket for its peer's address, which fails after a reset. Errors of reads and writes come wrapped instead.
+        SocketException { SocketErrorCode: SocketError.ConnectionRefused or SocketError.NotConnected } => true,
+
+        // The connection ended before .NET could assign a request to it. Only the library's text identifies this case.
+        HttpRequestException { InnerException: null, Message: var text } =>
+            text.EndsWith("did not complete the HTTP/2 handshake.", StringComparison.Ordinal),
+        var other => IsConnectTimeout(other) || IsHandshakeFailure(other),
     };
 
     /// <summary>Whether connecting timed out. No other failure has this form, because calls themselves end by their deadlines.</summary>
@@ -54,4 +60,7 @@ internal static class Failures
         HttpRequestException or IOException or SocketException => true,
         _ => IsConnectTimeout(exception),
     };
+
+    private static bool IsHandshakeFailure(Exception? exception) =>
+        exception is not null && (exception is Http2HandshakeException || IsHandshakeFailure(exception.InnerException));
 }
