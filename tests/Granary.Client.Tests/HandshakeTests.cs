@@ -4,12 +4,13 @@ using Granary.TestSupport;
 
 namespace Granary.Client.Tests;
 
-/// <summary>Connections that a stopping server accepts but never serves.</summary>
+/// <summary>Connections that a stopping or frozen server accepts but never serves.</summary>
 public sealed class HandshakeTests
 {
     private const int PrefaceBytes = 24;
     private const int FrameHeaderBytes = 9;
     private const byte HeadersFrame = 1;
+    private const int Pairs = 10;
 
     private static readonly byte[] GoAway = [0, 0, 8, 7, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0];
 
@@ -27,11 +28,7 @@ public sealed class HandshakeTests
             using var listener = new TcpListener(IPAddress.Loopback, 0);
             listener.Start();
             var rejecting = Reject(listener, ending, readsPreface: round % 2 == 0);
-            await using var client = new GranaryClient(new GranaryClientOptions
-            {
-                Endpoints = { $"http://{listener.LocalEndpoint}", server.Address },
-                CallTimeout = TimeSpan.FromMinutes(1),
-            });
+            await using var client = Connect(listener, server.Address);
 
             // Calls alternate between the endpoints.
             await client.PutAsync("key", "", cancellationToken: Stop);
@@ -40,6 +37,56 @@ public sealed class HandshakeTests
             Assert.Equal(2 * round, (await client.GetAsync("key", Stop))!.Version);
             Assert.DoesNotContain(HeadersFrame, FrameTypes(await rejecting.WaitAsync(TimeSpan.FromSeconds(30), Stop)));
         }
+    }
+
+    [Fact]
+    public async Task Writes_leave_a_frozen_server_without_being_sent_to_it()
+    {
+        await using var server = await TestSupport.Server.Start(Product.Etcd, Stop);
+        using var frozen = new TcpListener(IPAddress.Loopback, 0);
+        frozen.Start();
+        await using var client = Connect(frozen, server.Address);
+
+        await CallBothEndpoints(() => client.PutAsync("key", "", cancellationToken: Stop));
+
+        Assert.Equal(2 * Pairs, (await client.GetAsync("key", Stop))!.Version);
+        using var connection = await frozen.AcceptTcpClientAsync(Stop);
+        using var received = new MemoryStream();
+        await connection.GetStream().CopyToAsync(received, Stop).WaitAsync(TimeSpan.FromSeconds(30), Stop);
+        Assert.DoesNotContain(HeadersFrame, FrameTypes(received.ToArray()));
+    }
+
+    [Fact]
+    public async Task Watches_leave_a_frozen_server()
+    {
+        await using var server = await TestSupport.Server.Start(Product.Etcd, Stop);
+        await using var writer = new GranaryClient(new GranaryClientOptions { Endpoints = { server.Address } });
+        await writer.PutAsync("key", "", cancellationToken: Stop);
+        using var frozen = new TcpListener(IPAddress.Loopback, 0);
+        frozen.Start();
+        await using var client = Connect(frozen, server.Address);
+
+        await CallBothEndpoints(async () =>
+            Assert.True(await client.WatchAsync(KeyRange.Prefix("key"), new WatchOptions { StartRevision = 1 }, Stop).AnyAsync(Stop)));
+    }
+
+    private static GranaryClient Connect(TcpListener faulty, string healthy) => new(new GranaryClientOptions
+    {
+        Endpoints = { $"http://{faulty.LocalEndpoint}", healthy },
+        CallTimeout = TimeSpan.FromMinutes(1),
+    });
+
+    /// <summary>Starts one call per endpoint at a time, so that later calls queue behind the first on the frozen connection.</summary>
+    private static async Task CallBothEndpoints(Func<Task> call)
+    {
+        List<Task> calls = [];
+        for (var pair = 0; pair < Pairs; pair++)
+        {
+            calls.AddRange(call(), call());
+            await Task.WhenAny(calls[^2..]).WaitAsync(TimeSpan.FromSeconds(50), Stop);
+        }
+
+        await Task.WhenAll(calls).WaitAsync(TimeSpan.FromSeconds(50), Stop);
     }
 
     /// <summary>Ends one connection, and returns what the client has sent on it.</summary>

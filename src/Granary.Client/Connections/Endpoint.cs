@@ -33,15 +33,17 @@ internal sealed class Endpoint : IDisposable
 
     private static SocketsHttpHandler Handler(GranaryClientOptions options)
     {
+        var connectTimeout = options.ConnectTimeout;
         var handler = new SocketsHttpHandler
         {
             UseProxy = false,
             AllowAutoRedirect = false,
             UseCookies = false,
             EnableMultipleHttp2Connections = true,
-            ConnectTimeout = options.ConnectTimeout,
-            PlaintextStreamFilter = static (context, _) =>
-                new(context.NegotiatedHttpVersion.Major == 2 ? new Http2HandshakeStream(context.PlaintextStream) : context.PlaintextStream),
+            ConnectTimeout = connectTimeout,
+            PlaintextStreamFilter = (context, _) => new(context.NegotiatedHttpVersion.Major == 2
+                ? new Http2HandshakeStream(context.PlaintextStream, connectTimeout)
+                : context.PlaintextStream),
             KeepAlivePingDelay = options.KeepAlivePingDelay,
             KeepAlivePingTimeout = options.KeepAlivePingTimeout,
 

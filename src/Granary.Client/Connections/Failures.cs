@@ -27,12 +27,13 @@ internal static class Failures
         // The connection ended before .NET could assign a request to it. Only the library's text identifies this case.
         HttpRequestException { InnerException: null, Message: var text } =>
             text.EndsWith("did not complete the HTTP/2 handshake.", StringComparison.Ordinal),
-        var other => IsConnectTimeout(other) || IsHandshakeFailure(other),
+        var other => IsConnectTimeout(other) || HandshakeFailure(other) is not null,
     };
 
     /// <summary>Whether connecting timed out. No other failure has this form, because calls themselves end by their deadlines.</summary>
     public static bool IsConnectTimeout(Exception? exception) =>
-        exception is OperationCanceledException { InnerException: var inner } && (inner is TimeoutException || IsConnectTimeout(inner));
+        (exception is OperationCanceledException { InnerException: var inner } && (inner is TimeoutException || IsConnectTimeout(inner)))
+        || HandshakeFailure(exception) is { InnerException: TimeoutException };
 
     /// <summary>Whether a request that was sent may have been applied despite the error.</summary>
     public static bool LeavesOpen(RpcException exception) =>
@@ -61,6 +62,6 @@ internal static class Failures
         _ => IsConnectTimeout(exception),
     };
 
-    private static bool IsHandshakeFailure(Exception? exception) =>
-        exception is not null && (exception is Http2HandshakeException || IsHandshakeFailure(exception.InnerException));
+    private static Http2HandshakeException? HandshakeFailure(Exception? exception) =>
+        exception is null ? null : exception as Http2HandshakeException ?? HandshakeFailure(exception.InnerException);
 }

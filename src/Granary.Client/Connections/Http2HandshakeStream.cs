@@ -5,7 +5,11 @@ namespace Granary.Client.Connections;
 /// A stopping server closes the connections that it has just accepted, or starts them with GOAWAY. .NET sends requests without waiting,
 /// so a write on such a connection would have an unknown outcome and could not be retried.
 /// </remarks>
-internal sealed class Http2HandshakeStream(Stream transport) : Stream
+/// <param name="transport">The connection.</param>
+/// <param name="timeout">
+/// How long the first request waits. Keep-alive pings are not enough: their expiry does not fail the requests that are queued behind it.
+/// </param>
+internal sealed class Http2HandshakeStream(Stream transport, TimeSpan timeout) : Stream
 {
     private const int FrameTypeOffset = 3;
     private const byte GoAway = 7;
@@ -111,7 +115,17 @@ internal sealed class Http2HandshakeStream(Stream transport) : Stream
 
     private async ValueTask WriteAfterHandshake(ReadOnlyMemory<byte> buffer, CancellationToken cancellationToken)
     {
-        if (await _outcome.Task.WaitAsync(cancellationToken).ConfigureAwait(false) is { } failure)
+        try
+        {
+            await _outcome.Task.WaitAsync(timeout, cancellationToken).ConfigureAwait(false);
+        }
+        catch (TimeoutException)
+        {
+            // This has no effect if the server's frame has arrived in the meantime.
+            Fail(new TimeoutException("The server accepted the connection, but did not respond within the connect timeout."));
+        }
+
+        if (await _outcome.Task.ConfigureAwait(false) is { } failure)
         {
             throw failure;
         }
