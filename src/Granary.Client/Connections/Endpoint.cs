@@ -31,9 +31,17 @@ internal sealed class Endpoint : IDisposable
         _channel.Dispose();
     }
 
+    // A write may block for as long as the keep-alive settings allow the server to be silent.
+    private static TimeSpan WriteTimeout(GranaryClientOptions options)
+    {
+        var (delay, timeout) = (options.KeepAlivePingDelay.TotalMilliseconds, options.KeepAlivePingTimeout.TotalMilliseconds);
+        var isUnlimited = delay < 0 || timeout < 0 || delay + timeout > int.MaxValue;
+        return isUnlimited ? Timeout.InfiniteTimeSpan : TimeSpan.FromMilliseconds(delay + timeout);
+    }
+
     private static SocketsHttpHandler Handler(GranaryClientOptions options)
     {
-        var connectTimeout = options.ConnectTimeout;
+        var (connectTimeout, writeTimeout) = (options.ConnectTimeout, WriteTimeout(options));
         var handler = new SocketsHttpHandler
         {
             UseProxy = false,
@@ -42,7 +50,7 @@ internal sealed class Endpoint : IDisposable
             EnableMultipleHttp2Connections = true,
             ConnectTimeout = connectTimeout,
             PlaintextStreamFilter = (context, _) => new(context.NegotiatedHttpVersion.Major == 2
-                ? new Http2HandshakeStream(context.PlaintextStream, connectTimeout)
+                ? new Http2TransportStream(context.PlaintextStream, connectTimeout, writeTimeout)
                 : context.PlaintextStream),
             KeepAlivePingDelay = options.KeepAlivePingDelay,
             KeepAlivePingTimeout = options.KeepAlivePingTimeout,

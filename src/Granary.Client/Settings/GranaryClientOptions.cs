@@ -54,6 +54,7 @@ public sealed class GranaryClientOptions
     /// <summary>
     /// How long the client waits for the response to a keep-alive ping before it closes the connection. The default is 5 seconds.
     /// </summary>
+    /// <remarks>The client also closes a connection whose send buffer stays full for the sum of both keep-alive settings.</remarks>
     public TimeSpan KeepAlivePingTimeout { get; set; } = TimeSpan.FromSeconds(5);
 
     /// <summary>Complete TLS settings, which replace <see cref="ClientCertificate"/> and <see cref="TrustedAuthorities"/>.</summary>

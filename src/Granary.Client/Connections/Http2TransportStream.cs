@@ -1,15 +1,20 @@
 namespace Granary.Client.Connections;
 
-/// <summary>Delays the requests on a new HTTP/2 connection until the server has sent its first frame, as gRPC for Go does.</summary>
+/// <summary>Controls when the writes of an HTTP/2 connection start, and how long they may block.</summary>
 /// <remarks>
-/// A stopping server closes the connections that it has just accepted, or starts them with GOAWAY. .NET sends requests without waiting,
-/// so a write on such a connection would have an unknown outcome and could not be retried.
+/// <para>
+/// Requests wait for the server's first frame, as in gRPC for Go. A stopping server closes the connections that it has just accepted, or
+/// starts them with GOAWAY. .NET does not wait, so a write on such a connection would have an unknown outcome and could not be retried.
+/// </para>
+/// <para>
+/// When a keep-alive ping times out, .NET neither ends a blocked write nor fails the requests that are queued behind it. Without the
+/// timeouts here, a queued watch would wait until the operating system closes the connection.
+/// </para>
 /// </remarks>
 /// <param name="transport">The connection.</param>
-/// <param name="timeout">
-/// How long the first request waits. Keep-alive pings are not enough: their expiry does not fail the requests that are queued behind it.
-/// </param>
-internal sealed class Http2HandshakeStream(Stream transport, TimeSpan timeout) : Stream
+/// <param name="handshakeTimeout">How long the first request waits for the server's first frame.</param>
+/// <param name="writeTimeout">How long a write waits for space in the send buffer before the connection is closed.</param>
+internal sealed class Http2TransportStream(Stream transport, TimeSpan handshakeTimeout, TimeSpan writeTimeout) : Stream
 {
     private const int FrameTypeOffset = 3;
     private const byte GoAway = 7;
@@ -40,7 +45,7 @@ internal sealed class Http2HandshakeStream(Stream transport, TimeSpan timeout) :
 
     public override ValueTask WriteAsync(ReadOnlyMemory<byte> buffer, CancellationToken cancellationToken = default) =>
         !_isPrefaceSent ? WritePreface(buffer, cancellationToken)
-        : IsEstablished ? transport.WriteAsync(buffer, cancellationToken)
+        : IsEstablished ? WriteWithTimeout(buffer, cancellationToken)
         : WriteAfterHandshake(buffer, cancellationToken);
 
     public override Task FlushAsync(CancellationToken cancellationToken) => transport.FlushAsync(cancellationToken);
@@ -59,7 +64,7 @@ internal sealed class Http2HandshakeStream(Stream transport, TimeSpan timeout) :
     {
         if (disposing)
         {
-            Fail(new ObjectDisposedException(nameof(Http2HandshakeStream)));
+            Fail(new ObjectDisposedException(nameof(Http2TransportStream)));
             transport.Dispose();
         }
 
@@ -117,7 +122,7 @@ internal sealed class Http2HandshakeStream(Stream transport, TimeSpan timeout) :
     {
         try
         {
-            await _outcome.Task.WaitAsync(timeout, cancellationToken).ConfigureAwait(false);
+            await _outcome.Task.WaitAsync(handshakeTimeout, cancellationToken).ConfigureAwait(false);
         }
         catch (TimeoutException)
         {
@@ -130,7 +135,26 @@ internal sealed class Http2HandshakeStream(Stream transport, TimeSpan timeout) :
             throw failure;
         }
 
-        await transport.WriteAsync(buffer, cancellationToken).ConfigureAwait(false);
+        await WriteWithTimeout(buffer, cancellationToken).ConfigureAwait(false);
+    }
+
+    private async ValueTask WriteWithTimeout(ReadOnlyMemory<byte> buffer, CancellationToken cancellationToken)
+    {
+        using var cancellation = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
+        var write = transport.WriteAsync(buffer, cancellation.Token);
+        if (!write.IsCompleted)
+        {
+            cancellation.CancelAfter(writeTimeout);
+        }
+
+        try
+        {
+            await write.ConfigureAwait(false);
+        }
+        catch (OperationCanceledException) when (!cancellationToken.IsCancellationRequested)
+        {
+            throw new IOException("Timed out sending to the server: the connection's send buffer stayed full.");
+        }
     }
 
     private Http2HandshakeException Fail(Exception? cause)
