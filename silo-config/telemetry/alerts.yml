@@ -23,10 +23,10 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: "{{ $labels.instance }} has an active alarm."
-          description: "`etcdctl alarm list` shows it. For NOSPACE: compact, defragment, then run `etcdctl alarm disarm`."
+          description: "`etcdctl alarm list` shows it. For NOSPACE: delete keys or compact, then run `etcdctl alarm disarm`."
 
       - alert: GranaryQuotaNear
-        expr: etcd_mvcc_db_total_size_in_bytes / etcd_server_quota_backend_bytes > 0.8 and etcd_server_quota_backend_bytes > 0
+        expr: etcd_mvcc_db_total_size_in_use_in_bytes / etcd_server_quota_backend_bytes > 0.8 and etcd_server_quota_backend_bytes > 0
         for: 10m
         labels: { severity: warning }
         annotations:

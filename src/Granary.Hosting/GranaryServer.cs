@@ -114,7 +114,7 @@ internal sealed partial class GranaryServer : IAsyncDisposable
     {
         // Gauges read the store, so they are removed before it is closed.
         _context.Diagnostics.Meters.Dispose();
-        var isClean = _hasStarted && _storage!.Log.Failure is null && !_context.Restart.IsRequested;
+        var isClean = _hasStarted && _storage is { Log.Failure: null, StoreFailed.IsCompleted: false } && !_context.Restart.IsRequested;
         await scope.DisposeAsync();
         if (isClean)
         {
@@ -141,8 +141,8 @@ internal sealed partial class GranaryServer : IAsyncDisposable
     {
         var member = _engine.FatalFailure(Services.GetRequiredService<SiloFailure>().Failed);
         var first = Task.WhenAny(member, ServiceFailure.When(Services, _context.Diagnostics.Loggers), _context.Restart.Requested);
-        await Task.WhenAny(storage.Log.Failed, first);
-        return storage.Log.Failure ?? await await first;
+        await Task.WhenAny(storage.Log.Failed, storage.StoreFailed, first);
+        return storage.Log.Failure ?? storage.Replica.Store.Failure ?? await await first;
     }
 
     private async Task StartApplication(WebApplication app, CancellationToken cancellationToken)

@@ -91,6 +91,7 @@ public static partial class PostgresStart
         Log.Fills(logger, database.Location, snapshot.Index, snapshot.Chunks);
         var start = BootClock.Instance.GetTimestamp();
         var told = start;
+        ReplicaCopy.Discard(store);
         ReplicaCopy.Fill(store, PostgresSnapshots.Chunks(session, database, snapshot).Select((chunk, i) =>
         {
             if (BootClock.Instance.GetElapsedTime(told) > ProgressInterval)

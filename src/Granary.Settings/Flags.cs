@@ -125,7 +125,9 @@ internal static class Flags
                 (o, v) => o with { MaxRequestBytes = FlagValues.Bytes(v, minimum: 0) is > 0 and var bytes ? (int)Math.Min(bytes, LargestRequestBytes) : Defaults.MaxRequestBytes }),
             new("max-txn-ops", "N", "Maximum number of operations in a transaction (default: 128).",
                 (o, v) => o with { MaxTxnOps = FlagValues.Limit(v, Defaults.MaxTxnOps) }),
-            new("quota-backend-bytes", "SIZE", "Database size at which the NOSPACE alarm is raised; 0 for 2 GiB, negative for no quota (default: 0).",
+            new("quota-backend-bytes", "SIZE",
+                "Size of the data and its history at which the NOSPACE alarm is raised; 0 for 2 GiB, negative for no quota. " +
+                "In a cluster, the largest quota of the voters applies (default: 0).",
                 (o, v) => o with { QuotaBackendBytes = FlagValues.Bytes(v, minimum: long.MinValue) is not 0 and var bytes ? bytes : Defaults.QuotaBackendBytes }),
             new("store-memory-bytes", "SIZE",
                 "Memory for the store's write buffers and caches (default: 192MiB, growing with the data to an eighth of the memory).",

@@ -62,5 +62,40 @@ public sealed class BackgroundCompactionTests
         await rewriting;
     }
 
+    [Fact]
+    [Trait(Tier.Name, Tier.Full)]
+    public async Task A_rewrite_of_a_large_family_needs_space_for_only_a_part_of_it()
+    {
+        const int Mebibytes = 720;
+        using var place = new StorePlace(onDisk: true);
+        using var store = new RocksStore(new RocksStoreOptions { Directory = place.StoreDirectory });
+        var (random, value) = (new Random(1), new byte[1 << 20]);
+        for (var i = 0; i < Mebibytes; i++)
+        {
+            random.NextBytes(value);
+            using var batch = store.CreateBatch();
+            batch.Put(Family.Latest, [(byte)(i >> 8), (byte)i], value);
+            store.Write(batch);
+        }
+
+        store.Reclaim(Family.Latest);
+        var before = DiskBytes();
+        var peak = before;
+        var rewriting = Task.Run(() => store.Reclaim(Family.Latest), TestContext.Current.CancellationToken);
+        while (!rewriting.IsCompleted)
+        {
+            peak = Math.Max(peak, DiskBytes());
+            await Task.WhenAny(rewriting, Task.Delay(10, TestContext.Current.CancellationToken));
+        }
+
+        await rewriting;
+
+        // The files of one job may be deleted only after the next has started.
+        Assert.InRange(peak - before, 1, 2 * RocksSetup.MaxCompactionBytes);
+
+        long DiskBytes() =>
+            Tables(place).Select(static path => new FileInfo(path)).Where(static file => file.Exists).Sum(static file => file.Length);
+    }
+
     private static string[] Tables(StorePlace place) => [.. Directory.GetFiles(place.StoreDirectory, "*.sst").Order(StringComparer.Ordinal)];
 }

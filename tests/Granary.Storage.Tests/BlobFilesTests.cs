@@ -53,7 +53,6 @@ public sealed class BlobFilesTests : IDisposable
 
         Assert.InRange(Files.Sum(static file => file.Length), AllBytes, 1.1 * AllBytes);
         Assert.InRange(store.SizeBytes, AllBytes, 1.1 * AllBytes);
-        Assert.InRange(store.Statistics.InUseBytes, AllBytes, 1.1 * AllBytes);
     }
 
     [Fact]
@@ -118,13 +117,41 @@ public sealed class BlobFilesTests : IDisposable
             written.Verify();
         }
 
+        DamageBlob();
+
+        using var store = Open();
+        Assert.Throws<StoreDamagedException>(store.Verify);
+    }
+
+    [Fact]
+    public void A_rewrite_that_meets_a_damaged_blob_fails_and_so_does_the_store()
+    {
+        using (var written = OpenWithBlobFiles())
+        {
+            Write(written, version: 1, static _ => true);
+        }
+
+        DamageBlob();
+        using var store = Open();
+        Write(store, version: 2, static key => key == 0);
+        store.CheckForFailure();
+        Assert.Null(store.Failure);
+
+        for (var attempt = 0; attempt < 2; attempt++)
+        {
+            var failure = Assert.Throws<IOException>(() => store.Reclaim(Family.Latest, isThorough: true));
+            Assert.Contains("Corruption", failure.Message, StringComparison.Ordinal);
+        }
+
+        Assert.Contains("granary check", store.Failure, StringComparison.Ordinal);
+    }
+
+    private void DamageBlob()
+    {
         var path = Assert.Single(Files).FullName;
         var bytes = File.ReadAllBytes(path);
         bytes[bytes.Length / 3] ^= 1;
         File.WriteAllBytes(path, bytes);
-
-        using var store = Open();
-        Assert.Throws<StoreDamagedException>(store.Verify);
     }
 
     private static byte[] Value(int key, int version, int bytes)

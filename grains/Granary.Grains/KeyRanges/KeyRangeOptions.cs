@@ -37,6 +37,9 @@ public sealed record KeyRangeOptions
     /// <summary>The bytes of memory that large responses may use before further ones wait.</summary>
     public long ResponseMemoryBytes { get; init; } = 1 << 30;
 
+    /// <summary>This member's storage quota, which it reports to the others; negative for none.</summary>
+    public long QuotaBytes { get; init; } = -1;
+
     /// <summary>Events that one step of a compaction removes.</summary>
     public int CompactionBatchLimit { get; init; } = 1000;
 

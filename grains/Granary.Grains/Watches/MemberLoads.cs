@@ -1,4 +1,5 @@
 using Google.Protobuf;
+using Granary.Grains.KeyRanges;
 using Granary.Grains.Usage;
 using Granary.Mvcc.Keys;
 using Granary.Storage.Usage;
@@ -6,7 +7,8 @@ using Granary.Storage.Usage;
 namespace Granary.Grains.Watches;
 
 /// <summary>Collects the load of this member.</summary>
-public sealed class MemberLoads(RequestSamples requests, WatchStreams streams, IGrainFactory grains, ILocalSiloDetails silo)
+public sealed class MemberLoads(
+    RequestSamples requests, WatchStreams streams, IGrainFactory grains, ILocalSiloDetails silo, KeyRangeOptions options)
 {
     private const int MaxWatchers = 4096;
 
@@ -17,7 +19,7 @@ public sealed class MemberLoads(RequestSamples requests, WatchStreams streams, I
 
         // A call would activate the hub, which then consumes every commit.
         var watchers = watchedPrefix is null || streams.Count == 0 ? [] : await grains.GetGrain<IWatchHubGrain>(silo.SiloAddress.ToParsableString()).Sample(watchedPrefix);
-        return new MemberLoad(samples, isEstimate, watchers);
+        return new MemberLoad(samples, isEstimate, watchers, options.QuotaBytes);
     }
 
     internal static WatcherSample[] Sample(IEnumerable<KeyRange> watched)

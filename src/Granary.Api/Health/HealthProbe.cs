@@ -22,8 +22,9 @@ internal sealed class HealthProbe(
     // A range, though there is only one key in it: a key alone would be read without a grain.
     private static readonly ByteString AfterProbedKey = KeyRange.Successor(ProbedKey);
 
-    /// <summary>Why writes are no longer possible (the log failed, or the server is stopping), or null.</summary>
-    public string? Failure => log.Failure ?? (lifetime.ApplicationStopping.IsCancellationRequested ? EtcdError.Stopped.Text : null);
+    /// <summary>Why writes are no longer possible (the log or the store failed, or the server is stopping), or null.</summary>
+    public string? Failure =>
+        log.Failure ?? replica.Store.Failure ?? (lifetime.ApplicationStopping.IsCancellationRequested ? EtcdError.Stopped.Text : null);
 
     /// <summary>Whether there is a leader to order writes.</summary>
     public bool HasLeader => Failure is null && leadership.IsLeaderAlive;

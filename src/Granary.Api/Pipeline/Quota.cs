@@ -3,6 +3,7 @@ using Google.Protobuf.Collections;
 using Granary.Api.Routing;
 using Granary.Api.Usage;
 using Granary.Mvcc.Auth;
+using Granary.Mvcc.Errors;
 using Granary.Protos;
 using Granary.Protos.Concurrency;
 using Granary.Storage.Replicas;
@@ -10,19 +11,20 @@ using Granary.Storage.Replicas;
 namespace Granary.Api.Pipeline;
 
 /// <summary>
-/// Enforces the storage quota. A request that would reach it raises the alarm, which rejects all writes that need space until it is disarmed.
+/// Enforces the storage quota. A request that would reach it raises the alarm, which rejects all writes that need space until it is
+/// disarmed. Neither side of the comparison is this member's alone: the size is that of the data, and the quota that of the cluster.
 /// </summary>
 internal sealed partial class Quota(
-    Replica replica, Alarms alarms, LocalMember member, ApiOptions options, TimeProvider time, ILogger<Quota> logger)
+    Replica replica, ClusterQuota cluster, Alarms alarms, LocalMember member, TimeProvider time, ILogger<Quota> logger)
 {
     // The estimated overhead of a key-value, and the estimated size of a lease.
     private const int KeyValueBytes = 256;
     private const int LeaseBytes = 64;
 
-    // Measuring the store costs more than a write. Between measurements, the estimate grows by the cost of each admitted request.
+    // Measuring the store costs more than a write. Between measurements, the estimate falls by the cost of each admitted request.
     private static readonly TimeSpan SizeAge = TimeSpan.FromMilliseconds(100);
 
-    private long _sizeBytes;
+    private long _freeBytes = long.MaxValue;
 
     // Only one of the concurrent requests that find the store full raises the alarm.
     private bool _isRaising;
@@ -40,32 +42,49 @@ internal sealed partial class Quota(
         _ => 0,
     };
 
-    /// <summary>Adds a request's cost to the estimated size of the store; false if that would reach the quota.</summary>
+    /// <summary>Takes a request's cost from the estimated free space; false if that would reach the quota.</summary>
     public bool TryAdmit(long cost)
     {
-        if (cost == 0 || options.QuotaBackendBytes <= 0)
+        if (cost == 0)
         {
             return true;
         }
 
-        if (SizeBytes() + cost >= options.QuotaBackendBytes
-            && (replica.State.HasAlarm(AlarmType.Nospace) || Measure() + cost >= options.QuotaBackendBytes))
+        if (cost >= FreeBytes() && (replica.State.HasAlarm(AlarmType.Nospace) || cost >= Measure()))
         {
             return false;
         }
 
-        Interlocked.Add(ref _sizeBytes, cost);
+        Interlocked.Add(ref _freeBytes, -cost);
         return true;
     }
 
-    /// <summary>Raises the NOSPACE alarm, unless it is active or another request is raising it.</summary>
-    public async Task RaiseAlarm()
+    /// <summary>Admits a request that <see cref="TryAdmit"/> has rejected, if another voter turns out to have a larger quota.</summary>
+    /// <exception cref="EtcdException">The store is full. The NOSPACE alarm is active, or another request is raising it.</exception>
+    public async Task AdmitOrRaiseAlarm(long cost)
+    {
+        if (!replica.State.HasAlarm(AlarmType.Nospace))
+        {
+            await cluster.Refresh();
+            if (TryAdmit(cost))
+            {
+                return;
+            }
+
+            await RaiseAlarm();
+        }
+
+        throw new EtcdException(EtcdError.NoSpace);
+    }
+
+    private async Task RaiseAlarm()
     {
         if (!replica.State.HasAlarm(AlarmType.Nospace) && Interlocked.Exchange(ref _isRaising, true) is false)
         {
             try
             {
-                Log.Exceeded(logger, Interlocked.Read(ref _sizeBytes), options.QuotaBackendBytes, LargestPrefixes.Describe(replica.Sizes));
+                var inUseBytes = replica.Sizes.InUseBytes(replica.Store.SizeBytes);
+                Log.Exceeded(logger, inUseBytes, cluster.ReportedBytes, LargestPrefixes.Describe(replica.Sizes));
                 await alarms.Raise(member.Id, AlarmType.Nospace, Caller.Server);
             }
             finally
@@ -75,7 +94,7 @@ internal sealed partial class Quota(
         }
     }
 
-    private long SizeBytes()
+    private long FreeBytes()
     {
         var now = time.GetTimestamp();
         var measured = Interlocked.Read(ref _measuredAt);
@@ -85,15 +104,25 @@ internal sealed partial class Quota(
             return Measure();
         }
 
-        return Interlocked.Read(ref _sizeBytes);
+        return Interlocked.Read(ref _freeBytes);
     }
 
     private long Measure()
     {
-        // A member that loads a snapshot has two copies for a while. That must not raise the alarm, which would stop the whole cluster.
-        var size = replica.Content.SharesStore ? 0 : replica.Store.SizeBytes;
-        Interlocked.Exchange(ref _sizeBytes, size);
-        return size;
+        var free = cluster.Bytes is > 0 and var quota ? quota - KnownSizeBytes() : long.MaxValue;
+        Interlocked.Exchange(ref _freeBytes, free);
+        return free;
+    }
+
+    // The size of the files alone must not raise the alarm: they may hold garbage, or two copies while a snapshot is loaded.
+    private long KnownSizeBytes()
+    {
+        if (replica.Content.SharesStore || replica.Sizes.RetainedBytes is not { } retained)
+        {
+            return 0;
+        }
+
+        return StoreSizes.InUseBytes(retained, replica.Store.SizeBytes);
     }
 
     private static long CostOf(RepeatedField<RequestOp> branch)
@@ -115,8 +144,8 @@ internal sealed partial class Quota(
     private static partial class Log
     {
         [LoggerMessage(1, LogLevel.Error,
-            "The store has {SizeBytes} bytes and its quota is {QuotaBytes}: rejecting writes that need space. Compact, defragment, then disarm the alarm. " +
-            "The largest prefixes are {Prefixes}; `granary top` shows more.")]
+            "The store has {SizeBytes} bytes and its quota is {QuotaBytes}: rejecting writes that need space. " +
+            "Delete keys or compact the history, then disarm the alarm. The largest prefixes are {Prefixes}; `granary top` shows more.")]
         public static partial void Exceeded(ILogger logger, long sizeBytes, long quotaBytes, string prefixes);
     }
 }

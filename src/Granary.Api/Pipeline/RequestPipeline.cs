@@ -125,8 +125,7 @@ internal sealed class RequestPipeline(
                 // A caller that the service will reject must not raise the alarm.
                 if (!quota.TryAdmit(Quota.CostOf(request)) && callers.IsUser(call))
                 {
-                    await quota.RaiseAlarm();
-                    throw new EtcdException(EtcdError.NoSpace);
+                    await quota.AdmitOrRaiseAlarm(Quota.CostOf(request));
                 }
 
                 response = await serve(request!, call);

@@ -33,6 +33,7 @@ internal static class ApiRegistration
         services.AddSingleton<CallSampling>();
         services.AddSingleton<UserRates>();
         services.AddSingleton<Quota>();
+        services.AddSingleton<ClusterQuota>().AddHostedService(static provider => provider.GetRequiredService<ClusterQuota>());
         services.AddSingleton<CallErrors>();
         services.AddSingleton<LongRunningCalls>();
 

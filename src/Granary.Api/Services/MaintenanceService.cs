@@ -4,6 +4,7 @@ using Granary.Api.Health;
 using Granary.Api.Identity;
 using Granary.Api.Membership;
 using Granary.Api.Routing;
+using Granary.Api.Usage;
 using Granary.Grains.Maintenance;
 using Granary.Mvcc.Errors;
 using Granary.Protos;
@@ -27,7 +28,7 @@ internal sealed class MaintenanceService(
     HealthProbe probe,
     ReplicaMaintenance maintenance,
     SnapshotCall snapshots,
-    ApiOptions options)
+    ClusterQuota quota)
 {
     public Task<StatusResponse> Status(StatusRequest request, CallContext call)
     {
@@ -39,16 +40,16 @@ internal sealed class MaintenanceService(
         }
 
         var state = replica.State;
-        var statistics = replica.Store.Statistics;
+        var sizeBytes = replica.Store.SizeBytes;
         var hasLeader = leadership.IsLeaderAlive;
         var status = new StatusResponse
         {
             Header = member.Complete(new ResponseHeader { Revision = state.Revision }),
             Version = ProductVersion.Etcd,
             StorageVersion = ProductVersion.EtcdStorage,
-            DbSize = statistics.SizeBytes,
-            DbSizeInUse = statistics.InUseBytes,
-            DbSizeQuota = options.QuotaBackendBytes,
+            DbSize = sizeBytes,
+            DbSizeInUse = replica.Sizes.InUseBytes(sizeBytes),
+            DbSizeQuota = quota.ReportedBytes,
             Leader = hasLeader ? leadership.Leader.MemberId : 0,
             RaftIndex = (ulong)state.AppliedIndex,
             RaftAppliedIndex = (ulong)state.AppliedIndex,
@@ -124,8 +125,15 @@ internal sealed class MaintenanceService(
     public async Task<DefragmentResponse> Defragment(DefragmentRequest request, CallContext call)
     {
         callers.Admin(call);
-        await maintenance.Defragment(call.CancellationToken);
-        return new DefragmentResponse();
+        try
+        {
+            await maintenance.Defragment(call.CancellationToken);
+            return new DefragmentResponse();
+        }
+        catch (IOException exception)
+        {
+            throw CallErrors.Of(StatusCode.Unknown, $"granary: the defragmentation failed: {exception.Message}");
+        }
     }
 
     public Task Snapshot(SnapshotRequest request, IResponseStream<SnapshotResponse> responses, CallContext call) =>

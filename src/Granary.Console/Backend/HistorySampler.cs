@@ -94,7 +94,7 @@ internal sealed partial class HistorySampler : BackgroundService
 
         _sample[at++] = Environment.WorkingSet;
         _sample[at++] = statistics.SizeBytes;
-        _sample[at++] = statistics.InUseBytes;
+        _sample[at++] = _replica.Sizes.InUseBytes(statistics.SizeBytes);
         _sample[at] = _replica.State.Term;
         _history.Add(_time.GetUtcNow(), _sample);
     }

@@ -22,13 +22,16 @@ internal sealed class DiskReplica(ServerOptions options, DataDirectory directory
     private RocksStore? _store;
     private DiskSpace? _space;
     private CacheGrowth? _caches;
-    private BlobUpkeep? _blobs;
+    private StoreUpkeep? _upkeep;
 
     /// <summary>The replica, once it is open.</summary>
     public Replica? Replica { get; private set; }
 
     /// <summary>Completes when the store has been verified. <see cref="OpenReplica"/> starts that in the background.</summary>
     public Task Verified { get; private set; } = Task.CompletedTask;
+
+    /// <summary>Completes with the reason when the open store can no longer be written.</summary>
+    public Task<string> Failed => _store!.Failed;
 
     /// <summary>The location for temporary files, which may not use disk space that writes need.</summary>
     public TemporarySpace TemporarySpace => new(directory.Path, _space!.HasSpaceForTemporary);
@@ -64,7 +67,8 @@ internal sealed class DiskReplica(ServerOptions options, DataDirectory directory
         var lagging = new LaggingStore(_store!, _storeOptions!.TableBytes);
         try
         {
-            _space = new DiskSpace(directory.Path, lagging, TimeProvider.System, loggers.CreateLogger<DiskSpace>());
+            var logger = loggers.CreateLogger<DiskSpace>();
+            _space = new DiskSpace(directory.Path, lagging, () => _store!.BorrowedBytes, TimeProvider.System, logger);
             Replica = new Replica(lagging, meters: meters, backupBytes: options.Backup.Url is null ? null : options.Backup.BufferBytes)
             {
                 HasSpaceForHistory = () => Capacity() != DiskCapacity.Compactions,
@@ -82,13 +86,14 @@ internal sealed class DiskReplica(ServerOptions options, DataDirectory directory
         return Replica;
     }
 
-    /// <summary>Starts the upkeep of blob files, once the store is verified. A later call replaces the condition.</summary>
+    /// <summary>Starts the upkeep of the store, once the store is verified. A later call replaces the condition.</summary>
     /// <param name="mayUseBlobFiles">Returns false while this member must be able to return to an earlier release.</param>
-    public void KeepBlobFiles(Func<bool> mayUseBlobFiles)
+    public void StartUpkeep(Func<bool> mayUseBlobFiles)
     {
-        _blobs?.Dispose();
+        _upkeep?.Dispose();
         _store!.HasSpaceFor = _space!.HasSpaceToRewrite;
-        _blobs = new BlobUpkeep(_store, () => mayUseBlobFiles() && Capacity() == DiskCapacity.Writes, loggers.CreateLogger<BlobUpkeep>());
+        var logger = loggers.CreateLogger<StoreUpkeep>();
+        _upkeep = new StoreUpkeep(_store, () => mayUseBlobFiles() && Capacity() == DiskCapacity.Writes, logger);
     }
 
     public void Dispose()
@@ -96,7 +101,7 @@ internal sealed class DiskReplica(ServerOptions options, DataDirectory directory
         // Closing the store while it is still being verified would crash the process in native code.
         Verified.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing).GetAwaiter().GetResult();
         _caches?.Dispose();
-        _blobs?.Dispose();
+        _upkeep?.Dispose();
         Replica?.Dispose();
         _store?.Dispose();
         _lock?.Dispose();

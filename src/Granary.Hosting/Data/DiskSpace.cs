@@ -9,9 +9,10 @@ namespace Granary.Hosting.Data;
 /// always has space for what is in the log: the log's own reserve, the size of the next flush, and, for all writes except deletions, the
 /// space to delete the existing data and rewrite the files without it.
 /// </summary>
-internal sealed partial class DiskSpace(string directory, IStore store, TimeProvider time, ILogger logger)
+/// <remarks>A garbage collection borrows from the third amount for a few seconds. Writes continue meanwhile.</remarks>
+internal sealed partial class DiskSpace(string directory, IStore store, Func<long> borrowedBytes, TimeProvider time, ILogger logger)
 {
-    // Roughly the most that one RocksDB compaction rewrites. It needs that space before the old files are deleted.
+    // More than one RocksDB compaction rewrites. It needs that space before the old files are deleted.
     private const long MaxRewriteBytes = 512L << 20;
 
     // Several temporary files grow concurrently, each by less than 1 MiB between checks.
@@ -55,8 +56,17 @@ internal sealed partial class DiskSpace(string directory, IStore store, TimeProv
 
     private DiskCapacity Measure()
     {
+        // A collection may start or end while the disk is measured.
+        var borrowedBefore = borrowedBytes();
         var spare = SpareBytes;
-        return spare < 0 ? DiskCapacity.Compactions : CanRewrite(spare) ? DiskCapacity.Writes : DiskCapacity.Deletions;
+        if (spare < 0)
+        {
+            return DiskCapacity.Compactions;
+        }
+
+        // A collection keeps the capacity that it has started with, but adds none.
+        var borrowed = _space == DiskCapacity.Writes ? Math.Max(borrowedBefore, borrowedBytes()) : 0;
+        return CanRewrite(spare + borrowed) ? DiskCapacity.Writes : DiskCapacity.Deletions;
     }
 
     private void LogChange(DiskCapacity space)

@@ -116,10 +116,10 @@ internal abstract class ClusterModule(ServerContext server) : EngineModule(serve
     {
         var replica = disk.Replica ?? disk.OpenReplica(Server.Diagnostics.Meters, cancellationToken);
         await disk.Verified;
-        disk.KeepBlobFiles(() => engine.Members.Version >= ClusterVersion.BlobFiles);
+        disk.StartUpkeep(() => engine.Members.Version >= ClusterVersion.BlobFiles);
         var roles = resources.Add(new RoleLoop(engine, replica, Options.Times, log with { Capacity = disk.Capacity }, Loggers));
         engine.ReplicaSource.CatchUp(roles.Follower, cancellationToken);
         _opened = (engine, roles, tls);
-        return new ServerStorage(replica, roles.Log, disk.TemporarySpace, engine.Location);
+        return new ServerStorage(replica, roles.Log, disk.TemporarySpace, engine.Location) { StoreFailed = disk.Failed };
     }
 }

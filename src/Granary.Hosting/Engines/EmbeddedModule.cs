@@ -50,7 +50,7 @@ internal sealed class EmbeddedModule(ServerContext server) : SingleServerModule(
         var log = CommitLog.Open(records, replica, LogOptions with { Capacity = disk.Capacity }, Loggers.CreateLogger<CommitLog>());
         var sole = new SoleLog(resources.Add(log));
         _growth = new ClusterGrowth(Server, Port, resources, directory, disk, sole);
-        return new ServerStorage(replica, sole, disk.TemporarySpace, directory.Path);
+        return new ServerStorage(replica, sole, disk.TemporarySpace, directory.Path) { StoreFailed = disk.Failed };
     }
 
     public override Task AddStorage(IServiceCollection services, ServerStorage storage, CancellationToken cancellationToken)
@@ -86,7 +86,7 @@ internal sealed class EmbeddedModule(ServerContext server) : SingleServerModule(
         var records = resources.Add(SegmentLog.Open(sizes, replay.AppliedIndex, replay.Apply, logger));
         replay.Publish();
         await disk.Verified;
-        disk.KeepBlobFiles(static () => true);
+        disk.StartUpkeep(static () => true);
         return (replay.Replica, records);
     }
 }

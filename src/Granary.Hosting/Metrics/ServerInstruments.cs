@@ -2,13 +2,13 @@ using System.Diagnostics.Metrics;
 using System.Globalization;
 using Granary.Api;
 using Granary.Api.Routing;
+using Granary.Api.Usage;
 using Granary.Grains.KeyRanges;
 using Granary.Grains.Watches;
 using Granary.Hosting.Listening;
 using Granary.Protos;
 using Granary.Replication.Commits;
 using Granary.Replication.Roles;
-using Granary.Settings;
 using Granary.Storage.Replicas;
 
 namespace Granary.Hosting.Metrics;
@@ -32,14 +32,14 @@ internal sealed class ServerInstruments
         TrafficCounter traffic,
         ConnectionBound connections,
         ResponseBudget responses,
-        ServerOptions options,
+        ClusterQuota quota,
         TimeProvider time,
         IMeterFactory meters)
     {
         _replica = replica;
         _meter = meters.Create(MeterName);
         AddStore(replica, new CachedStatistics(() => replica.Store.Statistics, time));
-        AddServer(log, leadership, barrier, options);
+        AddServer(log, leadership, barrier, quota);
 
         Gauge("etcd_debugging_mvcc_current_revision", "The store's revision.", () => replica.State.Revision);
         Gauge("etcd_debugging_mvcc_compact_revision", "The compacted revision.", () => replica.State.CompactedRevision);
@@ -64,7 +64,8 @@ internal sealed class ServerInstruments
     private void AddStore(Replica replica, CachedStatistics statistics)
     {
         Gauge("etcd_mvcc_db_total_size_in_bytes", "Size of the store, in bytes.", () => statistics.Value.SizeBytes);
-        Gauge("etcd_mvcc_db_total_size_in_use_in_bytes", "Estimated size of the live data in the store, in bytes.", () => statistics.Value.InUseBytes);
+        Gauge("etcd_mvcc_db_total_size_in_use_in_bytes", "Size of the data and its history, which counts toward the quota, in bytes.",
+            () => replica.Sizes.InUseBytes(statistics.Value.SizeBytes));
         Gauge("etcd_mvcc_db_open_read_transactions", "Replica views held open by readers.", () => Math.Max(0, replica.OpenViewCount - 1));
         Gauge("granary.replica.views.open", "Open replica views, including the current one.", () => replica.OpenViewCount);
         Gauge("etcd_debugging_mvcc_keys_total", "Estimated number of keys.", () => statistics.Value.KeysCount);
@@ -77,12 +78,12 @@ internal sealed class ServerInstruments
         Gauge("granary.store.snapshots", "Open RocksDB snapshots. Views between two drains of the write buffer share one.", () => statistics.Value.SnapshotsCount);
     }
 
-    private void AddServer(ICommitLog log, ILeadership leadership, ReadBarrier barrier, ServerOptions options)
+    private void AddServer(ICommitLog log, ILeadership leadership, ReadBarrier barrier, ClusterQuota quota)
     {
         Gauge("etcd_server_has_leader", "1 if the cluster has a leader, otherwise 0.", () => leadership.IsLeaderAlive ? 1 : 0);
         Gauge("etcd_server_is_leader", "1 if this member is the leader, otherwise 0.", () => log.IsLeading ? 1 : 0);
         Gauge("etcd_server_is_learner", "1 if this member is a learner, otherwise 0.", () => leadership.IsLearner ? 1 : 0);
-        Gauge("etcd_server_quota_backend_bytes", "The storage quota, in bytes.", () => options.QuotaBackendBytes);
+        Gauge("etcd_server_quota_backend_bytes", "The storage quota, in bytes.", () => quota.ReportedBytes);
         Gauge("etcd_server_snapshot_apply_in_progress_total", "Snapshots from other members being applied. Always 0.", static () => 0);
         Gauge("granary.log.writable", "1 if the log accepts writes; 0 if it has failed, is unreachable or is short of disk space.",
             () => leadership.IsLeaderAlive && log.Shortage is null ? 1 : 0);

@@ -29,6 +29,7 @@ internal static class SiloComposition
             Time = options.Time,
             Balancing = options.Balancing,
             ResponseMemoryBytes = options.ResponseMemoryBytes,
+            QuotaBytes = options.QuotaBackendBytes,
         });
         silo.Services.AddSingleton<SiloFailure>();
         silo.Services.AddSingleton<IFatalErrorHandler>(static services => services.GetRequiredService<SiloFailure>());

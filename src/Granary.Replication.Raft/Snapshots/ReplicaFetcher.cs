@@ -75,11 +75,17 @@ internal sealed partial class ReplicaFetcher(
     {
         try
         {
-            Load(stored.Durable, fill => fill(store), cancellationToken);
+            Load(stored.Durable, Replace, cancellationToken);
         }
         catch (InvalidDataException exception)
         {
             Log.Failed(logger, exception.Message);
+        }
+
+        void Replace(Action<IStore> fill)
+        {
+            ReplicaCopy.Discard(store);
+            fill(store);
         }
     }
 

@@ -136,7 +136,8 @@ internal sealed record StatusReport(string Address, StatusResponse Status, strin
             return "none";
         }
 
-        var used = (double)Status.DbSize / Status.DbSizeQuota;
+        // etcd counts its free pages too.
+        var used = (double)(GranaryVersion is null ? Status.DbSize : Status.DbSizeInUse) / Status.DbSizeQuota;
         var color = used < 0.6 ? "green" : used < 0.8 ? "yellow" : "red";
         return $"[{color}]{used.ToString("P1", CultureInfo.InvariantCulture)}[/] of {ByteSize.Text(Status.DbSizeQuota)}";
     }

@@ -88,19 +88,25 @@ public static class ReplicaCopy
         return isEmpty ? 0 : hash.GetCurrentHashAsUInt64() | 1;
     }
 
+    /// <summary>
+    /// Deletes the content of a store that has no readers, and releases its disk space, so that a <see cref="Fill"/> leaves only one copy.
+    /// The store cannot be opened as a replica until then.
+    /// </summary>
+    public static void Discard(IStore store)
+    {
+        MarkUnfinishedAndEmpty(store);
+        foreach (var family in InParts)
+        {
+            store.Reclaim(family, isThorough: true);
+        }
+    }
+
     /// <summary>Replaces the whole content of a store with that of the chunks. With no chunks, the store becomes empty.</summary>
     /// <exception cref="InvalidDataException">A chunk is malformed.</exception>
     public static void Fill(IStore store, IEnumerable<byte[]> chunks)
     {
+        MarkUnfinishedAndEmpty(store);
         using var batch = store.CreateBatch();
-        foreach (var family in Families.All)
-        {
-            Empty(store, batch, family);
-        }
-
-        ReplicaState.StoreUnfinished(batch);
-        store.Write(batch);
-        store.Flush();
 
         // Write the last chunk only after all earlier ones are on stable storage.
         byte[]? last = null;
@@ -140,6 +146,19 @@ public static class ReplicaCopy
         chunk.Byte((byte)family);
         chunk.LengthAndBytes(cursor.Key);
         chunk.LengthAndBytes(cursor.Value);
+    }
+
+    private static void MarkUnfinishedAndEmpty(IStore store)
+    {
+        using var batch = store.CreateBatch();
+        foreach (var family in Families.All)
+        {
+            Empty(store, batch, family);
+        }
+
+        ReplicaState.StoreUnfinished(batch);
+        store.Write(batch);
+        store.Flush();
     }
 
     private static void Empty(IStore store, IStoreBatch batch, Family family)

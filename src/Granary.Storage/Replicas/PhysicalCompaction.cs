@@ -13,6 +13,9 @@ namespace Granary.Storage.Replicas;
 /// <param name="eventsPerStep">The number of events that one step processes.</param>
 public sealed class PhysicalCompaction(Replica replica, int eventsPerStep)
 {
+    // The garbage among the current versions that is left to RocksDB's own compactions, however small the store.
+    private const long MinGarbageBytes = 16 << 20;
+
     private readonly ByteWriter _key = new();
 
     // The start time of the compaction in progress.
@@ -137,11 +140,30 @@ public sealed class PhysicalCompaction(Replica replica, int eventsPerStep)
         try
         {
             replica.Reclaim(content.HasPredecessor ? Enum.GetValues<Family>() : [Family.Events, Family.History]);
+            if (IsLatestWorthRewriting())
+            {
+                replica.Reclaim(Family.Latest);
+            }
         }
         finally
         {
             content.HasPredecessor = false;
         }
+    }
+
+    // RocksDB finds a replaced large value only when it rewrites the table file that refers to it. Those files can be too small ever to
+    // be due. With the history reclaimed, what the files hold beyond the data is such garbage.
+    private bool IsLatestWorthRewriting()
+    {
+        var fileBytes = replica.Store.SizeBytes - replica.Store.UnflushedBytes;
+        var garbageBytes = fileBytes - replica.Sizes.InUseBytes(fileBytes);
+        if (garbageBytes < MinGarbageBytes)
+        {
+            return false;
+        }
+
+        using var snapshot = replica.Store.Snapshot();
+        return garbageBytes > snapshot.Chunks(Family.Latest).Sum(static file => file.Bytes) / 4;
     }
 
     private static long ReadDone(Replica replica)

@@ -70,7 +70,7 @@ public sealed class Replica : IDisposable
 
     public WritesInFlight InFlight { get; }
 
-    /// <summary>Estimates the size of any prefix.</summary>
+    /// <summary>Counts the size of the data, and estimates that of any prefix.</summary>
     public StoreSizes Sizes { get; }
 
     /// <summary>Counts the usage of the prefixes that have quotas.</summary>
@@ -219,6 +219,7 @@ public sealed class Replica : IDisposable
         {
             _content = new StoreContent(state.CompactedRevision) { HasPredecessor = true };
             Quotas.Reset(state.Limits);
+            Sizes.Reset();
             _views.Replace(state);
             _waiters.OnPublished();
         }
@@ -342,8 +343,9 @@ public sealed class Replica : IDisposable
 
             // First, so that the counts are never older than a view.
             Quotas.Add(_versions.Changes, _staged.State.Limits);
-            Sizes.Add(_versions.Changes, _staged.State.CompactedRevision);
+            Sizes.Add(_versions.Changes, _applier.AddedLeases, _staged.State.CompactedRevision);
             _versions.Changes.Clear();
+            _applier.AddedLeases = 0;
             _views.Replace(_staged.State);
             _waiters.OnPublished();
         }

@@ -8,6 +8,9 @@ public delegate T ValueReader<in TState, out T>(ReadOnlySpan<byte> value, TState
 /// <summary>Ordered tables of bytes, written in atomic batches and read through snapshots. Contains no keyspace logic.</summary>
 public interface IStore : IDisposable
 {
+    /// <summary>The size of an empty store. Clients divide by the size.</summary>
+    const long MinSizeBytes = 4096;
+
     /// <summary>Creates an empty batch.</summary>
     IStoreBatch CreateBatch();
 
@@ -34,11 +37,14 @@ public interface IStore : IDisposable
     /// <exception cref="IOException">Not all of the space could be reclaimed; the data is unchanged.</exception>
     void Reclaim(Family family, bool isThorough = false);
 
-    /// <summary>The store's size in bytes; never 0.</summary>
+    /// <summary>The store's size in bytes, with the garbage that it has not found yet; at least <see cref="MinSizeBytes"/>.</summary>
     long SizeBytes { get; }
 
     /// <summary>The approximate bytes in memory that have yet to be written to files.</summary>
     long UnflushedBytes { get; }
+
+    /// <summary>Why the store rejects all writes until it is opened again, or null. A full disk is no such failure.</summary>
+    string? Failure => null;
 
     /// <summary>The store's current statistics.</summary>
     StoreStatistics Statistics { get; }

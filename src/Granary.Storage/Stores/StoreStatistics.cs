@@ -6,11 +6,6 @@ public sealed record StoreStatistics
     /// <summary>The total size, on disk and in memory; never 0.</summary>
     public required long SizeBytes { get; init; }
 
-    /// <summary>
-    /// The estimated size of the data that is not superseded or deleted; never more than <see cref="SizeBytes"/>.
-    /// </summary>
-    public required long InUseBytes { get; init; }
-
     /// <summary>The size of the writes in memory that have not been flushed.</summary>
     public long MemtableBytes { get; init; }
 

@@ -57,6 +57,58 @@ public sealed class QuotaTests
         Directory.Delete(directory, recursive: true);
     }
 
+    [Fact]
+    public async Task Steady_overwrites_of_large_values_stay_level_without_a_defragmentation()
+    {
+        const int Keys = 100;
+        const int KeysPerRound = 20;
+        const long LiveBytes = Keys * 500_000L;
+        await using var server = await InProcessServer.Start(
+            Stop, static options => options with { Engine = Engine.Embedded, QuotaBackendBytes = 64 << 20 });
+        var maintenance = new Maintenance.MaintenanceClient(server.Channel);
+        for (var i = 0; i < Keys + (6 * KeysPerRound); i++)
+        {
+            var revision = (await server.Kv.PutAsync(Large(i * 7 % Keys), cancellationToken: Stop)).Header.Revision;
+            if (i >= Keys && i % KeysPerRound == KeysPerRound - 1)
+            {
+                await server.Kv.CompactAsync(new CompactionRequest { Revision = revision, Physical = true }, cancellationToken: Stop);
+                var status = await maintenance.StatusAsync(new StatusRequest(), cancellationToken: Stop);
+                Assert.InRange(status.DbSizeInUse, LiveBytes, 1.001 * LiveBytes);
+                Assert.InRange(status.DbSize, LiveBytes, LiveBytes + (30 << 20));
+            }
+        }
+    }
+
+    [Fact]
+    public async Task A_compaction_alone_makes_space_for_writes()
+    {
+        await using var server = await InProcessServer.Start(
+            Stop, static options => options with { Engine = Engine.Embedded, QuotaBackendBytes = QuotaBytes });
+        for (var i = 0; i < 30; i++)
+        {
+            var revision = (await server.Kv.PutAsync(Large(i % 5), cancellationToken: Stop)).Header.Revision;
+            await server.Kv.CompactAsync(new CompactionRequest { Revision = revision }, cancellationToken: Stop);
+        }
+
+        Assert.Empty(server.Replica.State.Alarms);
+    }
+
+    [Fact]
+    public async Task Data_that_compresses_counts_for_the_space_that_it_takes()
+    {
+        await using var server = await InProcessServer.Start(
+            Stop, static options => options with { Engine = Engine.Embedded, QuotaBackendBytes = QuotaBytes });
+        for (var i = 0; i < 20; i++)
+        {
+            var put = new PutRequest { Key = Key($"k{i}"), Value = ByteString.CopyFrom(new byte[500_000]) };
+            await server.Kv.PutAsync(put, cancellationToken: Stop);
+            server.Replica.Flush();
+        }
+
+        Assert.True(server.Replica.Sizes.RetainedBytes > 2 * QuotaBytes);
+        Assert.Empty(server.Replica.State.Alarms);
+    }
+
     // Writing 2 GiB would take minutes, so the quota is asked to admit a single write of that size.
     [Theory]
     [InlineData("-1", true)]

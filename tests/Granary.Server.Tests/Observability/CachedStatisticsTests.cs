@@ -11,7 +11,7 @@ public sealed class CachedStatisticsTests
     {
         var asked = 0;
         var time = new FakeTimeProvider();
-        var figures = new CachedStatistics(() => new StoreStatistics { SizeBytes = ++asked, InUseBytes = 0, KeysCount = 0 }, time);
+        var figures = new CachedStatistics(() => new StoreStatistics { SizeBytes = ++asked, KeysCount = 0 }, time);
         for (var i = 0; i < 9; i++)
         {
             Assert.Equal(1, figures.Value.SizeBytes);

@@ -230,9 +230,9 @@ function ThisServer({ status }: { status: Status }) {
       {quota > 0 ? (
         <label class="field">
           <span>
-            Quota: {bytes(size)} of {bytes(quota)} used ({((size / quota) * 100).toFixed(1)} %). At the limit, writes that need space are rejected.
+            Quota: {bytes(inUse)} of {bytes(quota)} used ({((inUse / quota) * 100).toFixed(1)} %). At the limit, writes that need space are rejected.
           </span>
-          <meter class="quota" min={0} max={quota} low={quota * 0.8} high={quota * 0.95} optimum={0} value={size} />
+          <meter class="quota" min={0} max={quota} low={quota * 0.8} high={quota * 0.95} optimum={0} value={inUse} />
         </label>
       ) : (
         <p class="quiet">There is no quota.</p>

@@ -15,6 +15,9 @@ internal sealed class RecordApplier(StagedState staged, VersionWriter versions, 
     /// <summary>The index of the last grant or revocation. It must be published before a lease checkpoint is applied.</summary>
     public long LastLeaseChange { get; private set; }
 
+    /// <summary>The unpublished grants, less the revocations. The replica resets it when it has published them.</summary>
+    public long AddedLeases { get; set; }
+
     /// <exception cref="InvalidOperationException">The record does not follow from the state. The staged state is then torn.</exception>
     public void Apply(long index, LogRecord record)
     {
@@ -100,6 +103,7 @@ internal sealed class RecordApplier(StagedState staged, VersionWriter versions, 
         {
             new StoredLease(change.Id, change.TtlSeconds).Write(staged.Batch, _value);
             LastLeaseChange = staged.State.AppliedIndex;
+            AddedLeases += change.TtlSeconds == 0 ? -1 : 1;
         }
 
         staged.State = staged.State with { Revision = revision };

@@ -5,7 +5,10 @@ using Granary.Storage.Usage;
 
 namespace Granary.Storage.Replicas;
 
-/// <summary>Samples of a replica's current and superseded versions, from which the size of any prefix can be estimated. They are in memory only.</summary>
+/// <summary>
+/// The size of a replica's data, and samples of its current and superseded versions, from which the size of any prefix can be estimated.
+/// They are in memory only.
+/// </summary>
 /// <remarks>
 /// <see cref="Scan"/> reads one snapshot into the samples, while the applying thread already adds the changes after that snapshot. A key that has changed
 /// since is remembered until the scan ends, so that the scan does not add its outdated version.
@@ -20,6 +23,9 @@ public sealed class StoreSizes
     private SizeSample _live = new(LiveCapacity);
     private SizeSample _history = new(HistoryCapacity);
 
+    // Null until a scan of the current content has started.
+    private volatile RetainedData? _retained;
+
     // Not null during the scan.
     private HashSet<ulong>? _changedKeys;
     private volatile bool _isComplete;
@@ -29,6 +35,10 @@ public sealed class StoreSizes
 
     /// <summary>Whether <see cref="Scan"/> has finished. Until then, estimates are too low.</summary>
     public bool IsComplete => _isComplete;
+
+    /// <inheritdoc cref="RetainedData"/>
+    /// <value>Null until <see cref="Scan"/> has counted the current content.</value>
+    public long? RetainedBytes => _retained is { IsComplete: true } retained ? retained.Bytes : null;
 
     /// <summary>The estimated bytes of all current keys and values.</summary>
     public double LiveBytes
@@ -41,6 +51,16 @@ public sealed class StoreSizes
             }
         }
     }
+
+    /// <summary>
+    /// The part of the store's size that is not garbage; all of it until the data is counted. Data that compresses well counts for no more
+    /// than the space that it takes.
+    /// </summary>
+    /// <param name="storeBytes">The <see cref="IStore.SizeBytes"/> of the replica's store.</param>
+    public long InUseBytes(long storeBytes) => RetainedBytes is { } retained ? InUseBytes(retained, storeBytes) : storeBytes;
+
+    /// <summary>The same for a known <see cref="RetainedBytes"/>.</summary>
+    public static long InUseBytes(long retainedBytes, long storeBytes) => Math.Min(IStore.MinSizeBytes + retainedBytes, storeBytes);
 
     /// <summary>The current versions. Those of a bulk deletion count until its cleanup has removed them.</summary>
     public SizeSamples Live(ByteString prefix)
@@ -63,11 +83,13 @@ public sealed class StoreSizes
     /// <summary>Builds the samples from the whole store. Slow, but it blocks neither readers nor writers.</summary>
     public void Scan(CancellationToken cancellationToken)
     {
+        var retained = new RetainedData();
         using var view = _viewAndThen(() =>
         {
             lock (_gate)
             {
                 (_live, _history, _changedKeys, _isComplete) = (new SizeSample(LiveCapacity), new SizeSample(HistoryCapacity), [], false);
+                _retained = retained;
             }
         });
         try
@@ -75,10 +97,13 @@ public sealed class StoreSizes
             lock (_gate)
             {
                 _history.DropUpTo(view.CompactedRevision);
+                retained.Compact(view.CompactedRevision);
             }
 
-            ScanLive(view.Snapshot, cancellationToken);
-            ScanHistory(view.Snapshot, view.CompactedRevision, cancellationToken);
+            ScanLive(view.Snapshot, retained, cancellationToken);
+            ScanHistory(view.Snapshot, view.CompactedRevision, retained, cancellationToken);
+            ScanLeases(view.Snapshot, retained, cancellationToken);
+            retained.IsComplete = true;
             _isComplete = true;
         }
         finally
@@ -90,8 +115,11 @@ public sealed class StoreSizes
         }
     }
 
+    /// <summary>Forgets the size of the data, because the content is replaced. The next <see cref="Scan"/> counts it again.</summary>
+    internal void Reset() => _retained = null;
+
     /// <summary>Adds the changes of a batch that is being published.</summary>
-    internal void Add(List<VersionChange> changes, long compactedRevision)
+    internal void Add(List<VersionChange> changes, long addedLeases, long compactedRevision)
     {
         lock (_gate)
         {
@@ -100,9 +128,13 @@ public sealed class StoreSizes
                 return;
             }
 
+            var retained = _retained;
+            retained?.Compact(compactedRevision);
+            retained?.AddLeases(addedLeases);
             _history.DropUpTo(compactedRevision);
             foreach (var change in changes)
             {
+                retained?.Add(change);
                 Add(change);
             }
 
@@ -138,7 +170,7 @@ public sealed class StoreSizes
         }
     }
 
-    private void ScanLive(IStoreSnapshot snapshot, CancellationToken cancellationToken)
+    private void ScanLive(IStoreSnapshot snapshot, RetainedData retained, CancellationToken cancellationToken)
     {
         using var cursor = snapshot.ScanOnce(Family.Latest);
         while (cursor.MoveOn(cancellationToken))
@@ -148,6 +180,7 @@ public sealed class StoreSizes
             var bytes = cursor.Key.Length + KeyValueCodec.ValueLength(LatestEntry.KeyValueOf(cursor.Value));
             lock (_gate)
             {
+                retained.AddCurrent(bytes);
                 if (!_changedKeys!.Contains(hash))
                 {
                     _live.Offer(hash, cursor.Key, bytes, long.MaxValue);
@@ -157,7 +190,7 @@ public sealed class StoreSizes
     }
 
     // A superseded version is stored either with its event or in a history entry.
-    private void ScanHistory(IStoreSnapshot snapshot, long compactedRevision, CancellationToken cancellationToken)
+    private void ScanHistory(IStoreSnapshot snapshot, long compactedRevision, RetainedData retained, CancellationToken cancellationToken)
     {
         using (var events = snapshot.ScanOnce(Family.Events, StoredEvent.Key(compactedRevision + 1, 0)))
         {
@@ -167,7 +200,7 @@ public sealed class StoreSizes
                 var key = StoredEvent.Read(events.Value, out _, out _, out var previous);
                 if (!previous.IsEmpty)
                 {
-                    OfferHistory(key, previous, StoredEvent.RevisionOf(events.Key));
+                    AddSuperseded(key, previous, StoredEvent.RevisionOf(events.Key), retained);
                 }
             }
         }
@@ -178,17 +211,34 @@ public sealed class StoreSizes
             cancellationToken.ThrowIfCancellationRequested();
             if (HistoryEntry.Read(history.Value) is { Pair.IsEmpty: false } entry)
             {
-                OfferHistory(HistoryKey.Key(history.Key), entry.Pair, entry.End);
+                AddSuperseded(HistoryKey.Key(history.Key), entry.Pair, entry.End, retained);
             }
         }
     }
 
-    private void OfferHistory(ReadOnlySpan<byte> key, ReadOnlySpan<byte> stored, long supersededAt)
+    private void ScanLeases(IStoreSnapshot snapshot, RetainedData retained, CancellationToken cancellationToken)
     {
-        var hash = KeyComparer.LongHashOf(key, KeyValueCodec.ReadModRevision(stored));
+        using var leases = snapshot.ScanOnce(Family.Leases);
+        var count = 0L;
+        while (leases.MoveOn(cancellationToken))
+        {
+            count++;
+        }
+
         lock (_gate)
         {
-            _history.Offer(hash, key, key.Length + KeyValueCodec.ValueLength(stored), supersededAt);
+            retained.AddLeases(count);
+        }
+    }
+
+    private void AddSuperseded(ReadOnlySpan<byte> key, ReadOnlySpan<byte> stored, long supersededAt, RetainedData retained)
+    {
+        var hash = KeyComparer.LongHashOf(key, KeyValueCodec.ReadModRevision(stored));
+        var bytes = key.Length + KeyValueCodec.ValueLength(stored);
+        lock (_gate)
+        {
+            retained.AddSuperseded(bytes, supersededAt);
+            _history.Offer(hash, key, bytes, supersededAt);
         }
     }
 }

@@ -90,6 +90,8 @@ public sealed class LaggingStore : IStore
 
     public long UnflushedBytes => _store.UnflushedBytes + WaitingBytes;
 
+    public string? Failure => _store.Failure;
+
     public StoreStatistics Statistics
     {
         get
@@ -98,7 +100,6 @@ public sealed class LaggingStore : IStore
             return statistics with
             {
                 SizeBytes = statistics.SizeBytes + waiting,
-                InUseBytes = statistics.InUseBytes + waiting,
                 MemtableBytes = statistics.MemtableBytes + waiting,
                 KeysCount = Math.Max(0, statistics.KeysCount + _table.Value.AddedKeys + (_frozenTable?.AddedKeys ?? 0)),
             };

@@ -11,13 +11,13 @@ public sealed class MemoryStore : IStore
 
     private readonly Lock _writing = new();
     private volatile ImmutableSortedSet<Entry>[] _families = [.. Families.All.Select(_ => Empty)];
-    private long _sizeBytes = 4096;
+    private long _sizeBytes = IStore.MinSizeBytes;
 
     public long SizeBytes => Interlocked.Read(ref _sizeBytes);
 
     public long UnflushedBytes => 0;
 
-    public StoreStatistics Statistics => new() { SizeBytes = SizeBytes, InUseBytes = SizeBytes, KeysCount = _families[(int)Family.Latest].Count };
+    public StoreStatistics Statistics => new() { SizeBytes = SizeBytes, KeysCount = _families[(int)Family.Latest].Count };
 
     public IStoreBatch CreateBatch() => new Batch();
 

@@ -325,6 +325,9 @@ internal static unsafe partial class Native
     public static partial void rocksdb_options_set_blob_file_size(nint options, ulong bytes);
 
     [LibraryImport(Library)]
+    public static partial void rocksdb_options_set_max_compaction_bytes(nint options, ulong bytes);
+
+    [LibraryImport(Library)]
     public static partial void rocksdb_options_set_blob_compression_type(nint options, int type);
 
     [LibraryImport(Library)]

@@ -5,6 +5,15 @@ namespace Granary.Storage.Stores.Rocks;
 /// <summary>The RocksDB options for the database and for each family, tuned to its read pattern. RocksDB copies them when it opens.</summary>
 internal sealed unsafe class RocksSetup : IDisposable
 {
+    /// <summary>
+    /// The table files that one RocksDB compaction rewrites, give or take one file. It needs that much free space, because it deletes them
+    /// only at its end. RocksDB's default is 1.6 GB.
+    /// </summary>
+    public const long MaxCompactionBytes = 256 << 20;
+
+    /// <summary>RocksDB's default size of a table file.</summary>
+    public const long TableFileBytes = 64 << 20;
+
     // Values of RocksDB's enums.
     private const int WarningsOnly = 2;
     private const int Lz4 = 4;
@@ -105,6 +114,7 @@ internal sealed unsafe class RocksSetup : IDisposable
         var options = Native.rocksdb_options_create();
         Native.rocksdb_options_set_write_buffer_size(options, (nuint)_options.MemtableBytes);
         Native.rocksdb_options_set_max_write_buffer_number(options, 4);
+        Native.rocksdb_options_set_max_compaction_bytes(options, MaxCompactionBytes);
         SetUnnamed(options);
         Native.rocksdb_options_set_compression(options, Lz4);
         Native.rocksdb_options_set_level_compaction_dynamic_level_bytes(options, 1);

@@ -18,12 +18,16 @@ public sealed unsafe partial class RocksStore
     private readonly Lock _reclaiming = new();
 
     private volatile bool _usesBlobFiles;
+    private long _borrowedBytes;
 
     /// <summary>Whether large values are stored in blob files.</summary>
     public bool UsesBlobFiles => _usesBlobFiles;
 
     /// <summary>The bytes of the values that were written since the store was opened, and are large enough for blob files.</summary>
     public long LargeValueBytes => _writer.LargeValueBytes;
+
+    /// <summary>The disk space that the running step of a garbage collection may use. The step releases it when it ends.</summary>
+    public long BorrowedBytes => Interlocked.Read(ref _borrowedBytes);
 
     /// <summary>Stores large values in blob files from now on, for good. Existing values move as their files are rewritten.</summary>
     /// <exception cref="RocksException">The change could not be stored.</exception>
@@ -95,8 +99,16 @@ public sealed unsafe partial class RocksStore
                 throw new IOException($"The disk of {_directory} has too little free space to rewrite the store's blob files.");
             }
 
-            // RocksDB rounds the number of files down.
-            Rewrite(family, Math.Min(1, (files + 0.5) / blobs.Count));
+            Interlocked.Exchange(ref _borrowedBytes, blobs.SpaceToRewrite(files));
+            try
+            {
+                // RocksDB rounds the number of files down.
+                Rewrite(family, Math.Min(1, (files + 0.5) / blobs.Count));
+            }
+            finally
+            {
+                Interlocked.Exchange(ref _borrowedBytes, 0);
+            }
 
             // RocksDB skips the files that a concurrent automatic compaction has just written, and then collects nothing.
             var mayHaveSkipped = BlobsOf(family).GarbageBytes >= blobs.GarbageBytes;
@@ -114,6 +126,12 @@ public sealed unsafe partial class RocksStore
     private void Rewrite(Family family, double blobShare)
     {
         using var reclaiming = _reclaiming.EnterScope();
+        if (Failure is { } failure)
+        {
+            // RocksDB would skip the compaction without counting an error.
+            throw new IOException($"Could not rewrite the store's files: {failure}.");
+        }
+
         Enter();
         var options = Native.rocksdb_compactoptions_create();
         try
@@ -130,9 +148,9 @@ public sealed unsafe partial class RocksStore
             Native.rocksdb_compact_range_cf_opt(Handle, _handles[(int)family], options, null, 0, null, 0);
             if (BackgroundErrors > errors)
             {
-                // The compaction call does not report errors itself.
-                throw new IOException($"Could not rewrite all files of the store in {_directory}: the disk may be full, or a file damaged; "
-                    + "see the file LOG in that directory, and run 'granary check'.");
+                CheckForFailure();
+                var reason = Failure ?? $"the disk of {_directory} is full, or has failed; see the file LOG in that directory";
+                throw new IOException($"Could not rewrite the store's files: {reason}.");
             }
         }
         finally
@@ -141,6 +159,4 @@ public sealed unsafe partial class RocksStore
             Leave();
         }
     }
-
-    private long BackgroundErrors => Property("rocksdb.background-errors"u8, Family.Latest);
 }

@@ -72,28 +72,22 @@ public sealed unsafe partial class RocksStore : IStore
     /// <summary>The number of skipped entries after which a cursor pauses.</summary>
     internal int EntriesPerPause { get; }
 
-    // Without the garbage in blob files, which no request of a client could remove.
-    public long SizeBytes => Using(() => Math.Max(4096,
+    // Without the known garbage in blob files, which is collected in the background.
+    public long SizeBytes => Using(() => Math.Max(IStore.MinSizeBytes,
         Sum("rocksdb.live-sst-files-size"u8) + BlobFiles.Families.Sum(family => BlobsOf(family).LiveBytes) + UnflushedBytes));
 
     public long UnflushedBytes => Using(() => Sum("rocksdb.cur-size-all-mem-tables"u8));
 
-    public StoreStatistics Statistics => Using(() =>
+    public StoreStatistics Statistics => Using(() => new StoreStatistics
     {
-        var size = SizeBytes;
-        var unflushed = UnflushedBytes;
-        return new StoreStatistics
-        {
-            SizeBytes = size,
-            InUseBytes = Math.Min(size, Sum("rocksdb.estimate-live-data-size"u8) + unflushed),
-            MemtableBytes = unflushed,
-            BlockCacheBytes = Property("rocksdb.block-cache-usage"u8, Family.Latest),
-            PendingCompactionBytes = Sum("rocksdb.estimate-pending-compaction-bytes"u8),
-            RunningCompactionsCount = Property("rocksdb.num-running-compactions"u8, Family.Latest),
-            RunningFlushesCount = Property("rocksdb.num-running-flushes"u8, Family.Latest),
-            SnapshotsCount = Property("rocksdb.num-snapshots"u8, Family.Latest),
-            KeysCount = Property("rocksdb.estimate-num-keys"u8, Family.Latest),
-        };
+        SizeBytes = SizeBytes,
+        MemtableBytes = UnflushedBytes,
+        BlockCacheBytes = Property("rocksdb.block-cache-usage"u8, Family.Latest),
+        PendingCompactionBytes = Sum("rocksdb.estimate-pending-compaction-bytes"u8),
+        RunningCompactionsCount = Property("rocksdb.num-running-compactions"u8, Family.Latest),
+        RunningFlushesCount = Property("rocksdb.num-running-flushes"u8, Family.Latest),
+        SnapshotsCount = Property("rocksdb.num-snapshots"u8, Family.Latest),
+        KeysCount = Property("rocksdb.estimate-num-keys"u8, Family.Latest),
     });
 
     /// <summary>Reads every block of every file and checks its checksum.</summary>

@@ -3,8 +3,11 @@ using Microsoft.Extensions.Logging;
 
 namespace Granary.Hosting.Data;
 
-/// <summary>Makes a store use blob files once it gets many large values, and collects their garbage, until it is disposed.</summary>
-internal sealed partial class BlobUpkeep : IDisposable
+/// <summary>
+/// Checks a store for failures of its background work, makes it use blob files once it gets many large values, and collects their garbage,
+/// until it is disposed.
+/// </summary>
+internal sealed partial class StoreUpkeep : IDisposable
 {
     // A store with less gains little, and stays readable for earlier releases.
     private const long MinLargeValueBytes = 32 << 20;
@@ -19,7 +22,7 @@ internal sealed partial class BlobUpkeep : IDisposable
     /// <param name="store">The store. Closing it aborts a garbage collection, and waits for that.</param>
     /// <param name="mayUseBlobFiles">Returns whether the store may start to use blob files now.</param>
     /// <param name="logger">Logs that start, and failures.</param>
-    public BlobUpkeep(RocksStore store, Func<bool> mayUseBlobFiles, ILogger logger) => _ = Run(store, mayUseBlobFiles, logger);
+    public StoreUpkeep(RocksStore store, Func<bool> mayUseBlobFiles, ILogger logger) => _ = Run(store, mayUseBlobFiles, logger);
 
     public void Dispose() => _timer.Dispose();
 
@@ -29,6 +32,7 @@ internal sealed partial class BlobUpkeep : IDisposable
         {
             try
             {
+                store.CheckForFailure();
                 if (!store.UsesBlobFiles && store.LargeValueBytes >= MinLargeValueBytes && mayUseBlobFiles())
                 {
                     store.UseBlobFiles();

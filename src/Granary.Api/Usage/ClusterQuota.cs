@@ -1,0 +1,92 @@
+using Granary.Api.Membership;
+using Granary.Api.Routing;
+using Granary.Grains.Replication;
+using Granary.Replication.Engines;
+using Granary.Replication.Roles;
+
+namespace Granary.Api.Usage;
+
+/// <summary>
+/// The storage quota that applies: the largest of the voters' quotas. The alarm stops the whole cluster, so one member with a smaller or a
+/// forgotten setting must not raise it.
+/// </summary>
+/// <remarks>A quota is fixed for the life of a process, so each silo is asked until it has responded once.</remarks>
+internal sealed class ClusterQuota(
+    ApiOptions options, IMembers members, LocalMember local, ILeadership leadership, OtherReplicas replicas) : BackgroundService
+{
+    private static readonly TimeSpan Interval = TimeSpan.FromSeconds(1);
+
+    private readonly Lock _gate = new();
+
+    // By member ID. The quota of a member that is down still counts.
+    private readonly Dictionary<ulong, (string Silo, long Bytes)> _reported = [];
+    private Task _asking = Task.CompletedTask;
+
+    /// <summary>The quota; negative for none. Null at a learner that knows the quota of no voter.</summary>
+    public long? Bytes
+    {
+        get
+        {
+            long? largest = leadership.IsLearner ? null : options.QuotaBackendBytes;
+            lock (_gate)
+            {
+                foreach (var voter in OtherVoters)
+                {
+                    if (_reported.GetValueOrDefault(voter.Id).Bytes is not 0 and var bytes)
+                    {
+                        largest = largest is { } other ? Larger(other, bytes) : bytes;
+                    }
+                }
+            }
+
+            return largest;
+        }
+    }
+
+    /// <summary>The quota for the status and the metrics.</summary>
+    public long ReportedBytes => Bytes ?? options.QuotaBackendBytes;
+
+    // A member without a silo is a witness or has never started.
+    private IEnumerable<RegisteredMember> OtherVoters =>
+        members.LastKnown.Where(member => member.Id != local.Id && !member.IsLearner && member.Silo.Length > 0);
+
+    /// <summary>Asks the voters whose current process has not reported its quota. A voter that is down delays that by a second.</summary>
+    public Task Refresh()
+    {
+        lock (_gate)
+        {
+            if (_asking.IsCompleted && members.Version >= ClusterVersion.RangesAndLimits)
+            {
+                var unknown = OtherVoters.Where(voter => _reported.GetValueOrDefault(voter.Id).Silo != voter.Silo).ToList();
+                _asking = Task.WhenAll(unknown.Select(Fetch));
+            }
+
+            return _asking;
+        }
+    }
+
+    protected override async Task ExecuteAsync(CancellationToken stoppingToken)
+    {
+        using var timer = new PeriodicTimer(Interval, options.Time);
+        while (await timer.WaitForNextTickAsync(stoppingToken))
+        {
+            await Refresh().WaitAsync(stoppingToken);
+        }
+    }
+
+    private static long Larger(long first, long second) => first < 0 || second < 0 ? -1 : Math.Max(first, second);
+
+    private async Task Fetch(RegisteredMember voter)
+    {
+        // The call is not canceled, because Orleans would queue each cancellation for as long as the member is down.
+        var call = replicas.Ask(voter.Silo, static (replica, _) => replica.Load(null, CancellationToken.None), Interval, default);
+        await ((Task)call).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        if (call.IsCompletedSuccessfully && await call is { } load)
+        {
+            lock (_gate)
+            {
+                _reported[voter.Id] = (voter.Silo, load.QuotaBytes);
+            }
+        }
+    }
+}

@@ -1,0 +1,88 @@
+using Grpc.Core;
+
+namespace Granary.Cluster.Tests;
+
+/// <summary>Neither the garbage nor the settings of one member raise the alarm that stops the cluster.</summary>
+public sealed class QuotaTests : GroupTest
+{
+    private const long QuotaBytes = 20 << 20;
+
+    private static string Quota => $"--quota-backend-bytes={QuotaBytes}";
+
+    [Theory]
+    [InlineData(ClusterEngine.Raft)]
+    [InlineData(ClusterEngine.Postgres)]
+    [Trait(Tier.Name, Tier.Native)]
+    public async Task The_largest_quota_of_the_voters_applies_even_at_a_leader_with_a_smaller_one(ClusterEngine engine)
+    {
+        var group = await StartThree(engine, Quota);
+        var small = AnyBut(group, await group.AwaitLeader(Generous, Stop));
+        await WriteMebibytes(small, "before", 4);
+        await small.Stop(Stop);
+        small.Flags[small.Flags.IndexOf(Quota)] = "--quota-backend-bytes=2MiB";
+        await small.StartAgain(Stop);
+
+        await WriteMebibytes(small, "follower", 1);
+        await Etcdctl(await group.AwaitLeader(Generous, Stop), "move-leader", await IdOf(small));
+        await WriteMebibytes(small, "leader", 1);
+
+        Assert.Equal(QuotaBytes, (await StatusOf(small)).DbSizeQuota);
+        var rejected = await Assert.ThrowsAsync<RpcException>(() => WriteMebibytes(small, "beyond", 20));
+        Assert.Equal(StatusCode.ResourceExhausted, rejected.StatusCode);
+        Assert.InRange((await StatusOf(small)).DbSizeInUse, QuotaBytes - (2 << 20), QuotaBytes + (2 << 20));
+    }
+
+    [Theory]
+    [InlineData("2MiB")]
+    [InlineData("-1")]
+    [Trait(Tier.Name, Tier.Native)]
+    public async Task A_read_replica_enforces_the_quota_of_the_voters_instead_of_its_own(string own)
+    {
+        var group = Own(new RaftGroup(Product.Granary, "--engine=raft", "--election-timeout=3000", Quota));
+        await group.Found(1, Stop);
+        await WriteMebibytes(group.Servers[0], "before", 4);
+        var replica = group.PrepareReadReplica();
+        replica.Flags[replica.Flags.IndexOf(Quota)] = $"--quota-backend-bytes={own}";
+        await replica.StartAgain(Stop);
+
+        await WriteMebibytes(replica, "after", 1);
+        await Eventually.Holds("it knows the quota", async () => (await StatusOf(replica)).DbSizeQuota == QuotaBytes, Generous, Stop);
+        var rejected = await Assert.ThrowsAsync<RpcException>(() => WriteMebibytes(replica, "beyond", 20));
+        Assert.Equal(StatusCode.ResourceExhausted, rejected.StatusCode);
+    }
+
+    [Theory]
+    [InlineData(ClusterEngine.Raft, "--raft-log-bytes=200000", "Loaded the snapshot")]
+    [InlineData(ClusterEngine.Postgres, "--postgres-snapshot-bytes=200000", "Loaded the base snapshot")]
+    [Trait(Tier.Name, Tier.Full)]
+    public async Task A_member_that_loads_a_snapshot_at_its_start_keeps_one_copy(ClusterEngine engine, string shortLog, string loaded)
+    {
+        const int Mebibytes = 12;
+        var group = await StartThree(engine, Quota, shortLog);
+        var leader = await group.AwaitLeader(Generous, Stop);
+        var member = AnyBut(group, leader);
+        await WriteMebibytes(leader, "key", Mebibytes);
+        await Eventually.Holds("it has loaded a snapshot", MissWrites, Extended, Stop);
+
+        await Write(member, "through the member");
+        Assert.Empty(await Etcdctl(leader, "alarm", "list"));
+        await Eventually.Holds(
+            "it reports one copy", async () => (await StatusOf(member)).DbSizeInUse < (Mebibytes + 1) << 20, Generous, Stop);
+
+        // Whether the log has been truncated by the restart depends on background work.
+        async Task<bool> MissWrites()
+        {
+            await Read(member, "caught up");
+            await member.Stop(Stop);
+            var logged = member.Log.Split(loaded).Length;
+            for (var round = 0; round < 12; round++)
+            {
+                await WriteMebibytes(leader, "key", 4);
+                await Etcdctl(leader, "compaction", $"{await Write(leader, "compacted")}");
+            }
+
+            await member.StartAgain(Stop);
+            return member.Log.Split(loaded).Length > logged;
+        }
+    }
+}

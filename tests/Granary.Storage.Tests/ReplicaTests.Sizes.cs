@@ -1,0 +1,72 @@
+using CsCheck;
+using Google.Protobuf;
+using Granary.Model;
+using Granary.Storage.Copies;
+using Granary.Storage.Replicas;
+using Granary.Storage.Usage;
+
+namespace Granary.Storage.Tests;
+
+public abstract partial class ReplicaTests
+{
+    [Fact]
+    public void The_size_of_the_data_is_that_of_the_model_whenever_the_scan_runs()
+    {
+        var large = Gen.Bool.Select(static isFirst => (IMessage)Put(isFirst ? "a" : "b", new string('v', 1100)));
+        var write = Gen.Frequency((4, RandomRequests.Write), (1, large));
+        Gen.Select(write.Array[40], Gen.Long[0, 30].Array[40], Gen.Int[0, 39], ListedDeletions).Sample(
+            (writes, compactions, scanAt, listedDeletions) =>
+            {
+                using var place = new StorePlace(onDisk);
+                using var replica = new Replica(place.Open());
+                var history = new History(replica, listedDeletions);
+                var compaction = new PhysicalCompaction(replica, eventsPerStep: 2);
+                for (var i = 0; i < writes.Length; i++)
+                {
+                    history.Write(writes[i]);
+                    if (i % 7 == 3)
+                    {
+                        history.Compact(compactions[i]);
+                        compaction.Step();
+                    }
+
+                    if (i == scanAt)
+                    {
+                        Assert.Null(replica.Sizes.RetainedBytes);
+                        replica.Sizes.Scan(Stop);
+                    }
+
+                    ApplyDeferred(replica, 1);
+                }
+
+                ApplyAllDeferred(replica);
+                Assert.Equal(SizeOf(history.Model), replica.Sizes.RetainedBytes);
+                replica.Sizes.Scan(Stop);
+                Assert.Equal(SizeOf(history.Model), replica.Sizes.RetainedBytes);
+            }, iter: Iterations, threads: 2);
+    }
+
+    [Fact]
+    public void The_size_of_replaced_content_is_unknown_until_it_is_scanned()
+    {
+        using var place = new StorePlace(onDisk);
+        using var replica = new Replica(place.Open());
+        new History(replica).Write(Put("a", "1"));
+        replica.Sizes.Scan(Stop);
+
+        replica.Replace(static store => ReplicaCopy.Fill(store, []));
+
+        Assert.Null(replica.Sizes.RetainedBytes);
+        replica.Sizes.Scan(Stop);
+        Assert.Equal(0, replica.Sizes.RetainedBytes);
+    }
+
+    private static long SizeOf(ModelStore model)
+    {
+        var compacted = Math.Max(model.CompactedRevision, 1);
+        var later = model.History.Where(change => change.Revision > compacted && change.Pair is not null).Select(change => change.Pair!);
+        var versions = model.PairsAt(compacted).Concat(later).ToList();
+        var entries = versions.Count + model.Leases.Count();
+        return versions.Sum(static version => version.Key.Length + version.Value.Length) + (entries * RetainedData.EntryBytes);
+    }
+}
