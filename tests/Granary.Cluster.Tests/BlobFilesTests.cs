@@ -10,9 +10,9 @@ public sealed class BlobFilesTests : GroupTest
     private const int ValueBytes = 512 << 10;
 
     [Fact]
-    public async Task A_single_server_keeps_its_values_across_a_kill_a_refusal_by_the_last_release_and_a_restore_by_it()
+    public async Task A_single_server_keeps_its_values_across_a_kill_a_refusal_by_an_earlier_release_and_a_restore_by_it()
     {
-        var release = await Repository.Tool("get-release", Stop);
+        var release = await Releases.Program(Releases.BeforeVersion3, Stop);
         await using var server = await Server.Start(Product.Granary, Stop);
         await Fill(server, version: 1);
         await AwaitBlobFiles(server);
@@ -39,7 +39,7 @@ public sealed class BlobFilesTests : GroupTest
     [Fact]
     public async Task A_cluster_uses_none_until_its_last_member_is_upgraded()
     {
-        var release = await Repository.Tool("get-release", Stop);
+        var release = await Releases.Program(Releases.BeforeVersion3, Stop);
         var group = Own(new RaftGroup(Product.Granary, "--election-timeout=3000") { Program = release });
         await group.Found(2, Stop);
         var (first, second) = (group.Servers[0], group.Servers[1]);

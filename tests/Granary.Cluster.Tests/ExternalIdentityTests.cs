@@ -34,7 +34,7 @@ public sealed class ExternalIdentityTests : GroupTest
     public async Task Tokens_are_rejected_until_the_last_member_is_upgraded()
     {
         using var issuer = new TestIssuer();
-        var release = await Repository.Tool("get-release", Stop, "f94ac1f");
+        var release = await Releases.Program(Releases.BeforeVersion3, Stop);
         var group = Own(new RaftGroup(Product.Granary, "--election-timeout=3000", "--bcrypt-cost=4") { Program = release });
         await group.Found(2, Stop);
         var (first, second, token) = (group.Servers[0], group.Servers[1], issuer.Token("ann", "devs"));

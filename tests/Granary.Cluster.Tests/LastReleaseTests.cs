@@ -25,7 +25,7 @@ public sealed class LastReleaseTests : RaftTest
     public async Task Raft_members_are_upgraded_and_exchange_snapshots_in_both_directions()
     {
         var group = NewGroup(SmallLog);
-        group.Program = await Repository.Tool("get-release", Stop);
+        group.Program = await Releases.Program(Releases.Last, Stop);
         await group.Found(3, Stop);
         await Upgrade(group);
         Assert.All(group.Servers.Take(2), static server => Assert.Contains("Loaded the snapshot", server.Log, StringComparison.Ordinal));
@@ -35,7 +35,7 @@ public sealed class LastReleaseTests : RaftTest
     public async Task Raft_members_and_a_witness_are_upgraded_in_either_order()
     {
         var group = NewGroup(SmallLog);
-        group.Program = await Repository.Tool("get-release", Stop);
+        group.Program = await Releases.Program(Releases.Last, Stop);
         group.Prepare(3)[2].Flags.Add("--witness");
         await group.StartAll(Stop);
         await Upgrade(group);
@@ -45,7 +45,7 @@ public sealed class LastReleaseTests : RaftTest
     public async Task PostgreSQL_members_are_upgraded()
     {
         await using var group = await PostgresGroup.Start(0, hasWires: false, diskMebibytes: null, Stop, "--election-timeout=5000");
-        group.Program = await Repository.Tool("get-release", Stop);
+        group.Program = await Releases.Program(Releases.Last, Stop);
         for (var i = 0; i < 3; i++)
         {
             await group.Grow(Stop);

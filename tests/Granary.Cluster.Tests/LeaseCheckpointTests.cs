@@ -79,7 +79,7 @@ public sealed class LeaseCheckpointTests : GroupTest
     [Fact]
     public async Task A_cluster_writes_no_checkpoint_until_its_last_member_is_upgraded()
     {
-        var release = await Repository.Tool("get-release", Stop);
+        var release = await Releases.Program(Releases.BeforeVersion3, Stop);
         var group = Own(new RaftGroup(Product.Granary, "--election-timeout=3000") { Program = release });
         await group.Found(2, Stop);
         var (first, second) = (group.Servers[0], group.Servers[1]);

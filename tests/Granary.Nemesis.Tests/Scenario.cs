@@ -24,7 +24,7 @@ internal sealed record Scenario(ClusterEngine Engine, int Members = 3)
     /// <summary>Whether the last member is a witness.</summary>
     public bool HasWitness { get; init; }
 
-    /// <summary>Whether every second member runs release 0.1.0-alpha.0.565, with which a leader change fails calls.</summary>
+    /// <summary>Whether every second member runs the last release, whose failed calls are not checked.</summary>
     public bool IsMixed { get; init; }
 
     /// <summary>Whether each member has its own clocks, and a disk that can lose power instead of one that can be filled.</summary>

@@ -48,8 +48,8 @@ internal sealed class Testbed(Scenario scenario) : IAsyncDisposable
         Witness?.Flags.Add("--witness");
         foreach (var server in Group.Servers)
         {
-            // A founder of this release could raise the cluster version before an old one has started.
-            server.Program = scenario.IsMixed ? await Repository.Tool("get-release", cancellationToken, "f94ac1f") : null;
+            // A founder of a later release could raise the cluster version before an old one has started.
+            server.Program = scenario.IsMixed ? await Releases.Program(Releases.Last, cancellationToken) : null;
             if (scenario.HasMachines)
             {
                 var (clock, disk) = _machines[server] = (new MachineClock(server), new VolatileDisk(server.Home));

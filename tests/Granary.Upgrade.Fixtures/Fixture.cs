@@ -16,6 +16,8 @@ public sealed record Fixture(string Release, string Name)
     public const string Stopped = "stopped";
     public const string Killed = "killed";
     public const string Authenticated = "authenticated";
+    public const string Blobs = "blobs";
+    public const string Subscriptions = "subscriptions";
     public const string Postgres = "postgres";
     public const string Raft = "raft";
     public const string Witness = "witness";
@@ -53,7 +55,7 @@ public sealed record Fixture(string Release, string Name)
         }
     }
 
-    internal void Save(string directory, IEnumerable<string> content)
+    public void Save(string directory, IEnumerable<string> content)
     {
         Directory.CreateDirectory(Path.Combine(Root, Release));
         File.WriteAllLines(ContentPath, content);

@@ -12,13 +12,21 @@ internal sealed class FixtureWriter(string commit, string seedSnapshot, Cancella
 {
     private const int KillAttempts = 30;
 
-    private static readonly string[] WorkloadFlags = [$"--initial-range-splits={FixtureFlags.RangeSplits}", $"--max-txn-ops={Workload.BulkKeys}"];
-
     // Whether the build has limits, Raft and backups, which were released together.
     private bool _hasLimits;
 
+    // Whether it has lease checkpoints and blob files, which were released together.
+    private bool _hasCheckpoints;
+
     // The format of the first fixture names the folder of all.
     private string? _release;
+
+    private string[] WorkloadFlags =>
+    [
+        $"--initial-range-splits={FixtureFlags.RangeSplits}",
+        $"--max-txn-ops={Workload.BulkKeys}",
+        .. _hasCheckpoints ? ["--feature-gates=LeaseCheckpoint=true"] : Array.Empty<string>(),
+    ];
 
     public static async Task WriteAll(string commit, CancellationToken cancellationToken)
     {
@@ -34,6 +42,7 @@ internal sealed class FixtureWriter(string commit, string seedSnapshot, Cancella
         Require(await Tool.Etcdctl(seed, cancellationToken, "snapshot", "save", seedSnapshot));
         var help = Require(await Tool.Granary(cancellationToken, "serve", "--help"));
         _hasLimits = help.Contains("--auto-range-splits", StringComparison.Ordinal);
+        _hasCheckpoints = help.Contains("LeaseCheckpoint keeps", StringComparison.Ordinal);
         await WriteStopped(Fixture.Stopped);
         await WriteKilled();
         if (help.Contains("--auth-token", StringComparison.Ordinal))
@@ -53,6 +62,11 @@ internal sealed class FixtureWriter(string commit, string seedSnapshot, Cancella
             await WriteBackup(Fixture.Backup);
             await WriteBackup(Fixture.EncryptedBackup);
         }
+
+        if (_hasCheckpoints)
+        {
+            await WriteBlobs();
+        }
     }
 
     private async Task WriteStopped(string name)
@@ -70,6 +84,23 @@ internal sealed class FixtureWriter(string commit, string seedSnapshot, Cancella
         var content = await Record(server, channel);
         await server.Stop(cancellationToken);
         Save(name, server, content);
+    }
+
+    /// <summary>Current and past versions are in blob files.</summary>
+    private async Task WriteBlobs()
+    {
+        await using var server = await StartRestored(FixtureFlags.Embedded);
+        var channel = server.Channel.CreateCallInvoker();
+        await new Workload(channel, cancellationToken).LargeValues();
+        await Eventually.Holds(
+            "it uses blob files",
+            () => Task.FromResult(server.Log.Contains("stored in blob files", StringComparison.Ordinal)),
+            TimeSpan.FromMinutes(1),
+            cancellationToken);
+        await RunWholeWorkload(channel, updatesMember: true);
+        var content = await Record(server, channel);
+        await server.Stop(cancellationToken);
+        Save(Fixture.Blobs, server, content);
     }
 
     /// <summary>The store is flushed in the middle of a bulk deletion, and the log has a new term and more writes after that.</summary>
@@ -129,6 +160,7 @@ internal sealed class FixtureWriter(string commit, string seedSnapshot, Cancella
         await Task.WhenAll(cluster.Members.Select(member => member.StartAgain(cancellationToken)));
         var workload = new Workload(first.Channel.CreateCallInvoker(), cancellationToken);
         await workload.Seed();
+        await AwaitCheckpoint(first);
         await workload.History();
         await SetLimits(first.Channel.CreateCallInvoker(), "app/");
 
@@ -184,7 +216,25 @@ internal sealed class FixtureWriter(string commit, string seedSnapshot, Cancella
         var server = Server.NotStarted(Product.Granary, [.. engine, .. WorkloadFlags]);
         Require(await Tool.Granary(cancellationToken, "snapshot", "restore", seedSnapshot, "--data-dir", server.DataDirectory));
         await server.StartAgain(cancellationToken);
+        await AwaitCheckpoint(server);
         return server;
+    }
+
+    // The seed has a lease, and an idle server logs nothing else.
+    private async Task AwaitCheckpoint(Server server)
+    {
+        if (_hasCheckpoints)
+        {
+            var before = await AppliedIndex();
+            await Eventually.Holds(
+                "a lease has a checkpoint", async () => await AppliedIndex() > before, TimeSpan.FromMinutes(1), cancellationToken);
+        }
+
+        async Task<ulong> AppliedIndex()
+        {
+            var maintenance = new Maintenance.MaintenanceClient(server.Channel);
+            return (await maintenance.StatusAsync(new StatusRequest(), cancellationToken: cancellationToken)).RaftAppliedIndex;
+        }
     }
 
     private async Task RunWholeWorkload(CallInvoker channel, bool updatesMember)

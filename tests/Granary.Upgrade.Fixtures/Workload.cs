@@ -64,6 +64,17 @@ internal sealed class Workload(CallInvoker server, CancellationToken cancellatio
         await Write(Delete("filler"));
     }
 
+    /// <summary>Enough large values for a store to start using blob files. The next compaction removes all but two.</summary>
+    public async Task LargeValues()
+    {
+        for (var i = 0; i < 160; i++)
+        {
+            await Write(Put($"blob/{i:D3}", new string((char)('a' + (i % 26)), FillerBytes)));
+        }
+
+        await Write(Delete("blob/002", "blob0"));
+    }
+
     /// <summary>Versions on both sides of a compaction, in every shape that a store format treats differently.</summary>
     public async Task History()
     {

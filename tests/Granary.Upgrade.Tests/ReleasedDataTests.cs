@@ -11,7 +11,8 @@ public sealed class ReleasedDataTests
 {
     private static CancellationToken Stop => TestContext.Current.CancellationToken;
 
-    public static TheoryData<string, string> Servers => Named(Fixture.Stopped, Fixture.Killed, Fixture.Authenticated, Fixture.Postgres);
+    public static TheoryData<string, string> Servers =>
+        Named(Fixture.Stopped, Fixture.Killed, Fixture.Authenticated, Fixture.Blobs, Fixture.Postgres);
 
     public static TheoryData<string, string> Clusters => Named(Fixture.Raft, Fixture.Witness);
 
@@ -25,6 +26,7 @@ public sealed class ReleasedDataTests
         await using var database = name == Fixture.Postgres ? await PostgresServer.Start(Stop) : null;
         await using var data = DataCopy.Of(fixture, database is null ? null : FixtureFlags.Postgres(database));
         AssertIsWhatItsNameSays(fixture, StoredState.Of(data.Root));
+        Assert.True(name != Fixture.Blobs || Directory.GetFiles(data.Migration.Store, "*.blob").Length >= 2);
         if (database is not null)
         {
             await database.Execute(await File.ReadAllTextAsync(Path.Combine(data.Server.Home, Fixture.DumpFile), Stop), Stop);
@@ -95,7 +97,8 @@ public sealed class ReleasedDataTests
     [Fact]
     public void Every_released_format_has_fixtures_and_every_earlier_one_a_step()
     {
-        byte[] supported = [.. MigrationSteps.All.Select(static step => step.Format), StoreFormat.Current, StoreFormat.Extended];
+        byte[] opened = [StoreFormat.Current, StoreFormat.Extended, StoreFormat.LeaseCheckpoints];
+        byte[] supported = [.. MigrationSteps.All.Select(static step => step.Format), .. opened];
         foreach (var name in (string[])[Fixture.Stopped, Fixture.Killed])
         {
             var covered = Fixture.All.Where(fixture => fixture.Name == name).Select(static fixture => fixture.Format).Distinct().Order().ToArray();

@@ -88,7 +88,7 @@ internal sealed class AdversityComparison(int rounds, string only, Report report
             await using var own = scenario.OwnClusterFlags is { } flags ? new RaftGroup(product, flags) : null;
             if (own is not null)
             {
-                own.Program = scenario.StartsWithLastRelease ? await Repository.Tool("get-release", cancellationToken) : null;
+                own.Program = scenario.StartsWithLastRelease ? await Releases.Program(Releases.Last, cancellationToken) : null;
                 await own.Found(3, cancellationToken);
             }
 

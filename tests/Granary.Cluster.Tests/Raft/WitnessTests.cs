@@ -61,7 +61,7 @@ public sealed class WitnessTests : RaftTest
     [Fact]
     public async Task A_full_witness_stops_acknowledging_a_leader_that_ignores_its_limit()
     {
-        var (_, leader, lagging, _) = await Start(await Repository.Tool("get-release", Stop, "f94ac1f"), [SmallWitnessLog]);
+        var (_, leader, lagging, _) = await Start(await Releases.Program(Releases.BeforeVersion3, Stop), [SmallWitnessLog]);
         var term = (await StatusOf(leader)).RaftTerm;
         await lagging.Kill(Stop);
 

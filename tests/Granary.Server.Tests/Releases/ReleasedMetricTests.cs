@@ -49,12 +49,15 @@ public sealed partial class ReleasedMetricTests(EmbeddedServerFixture fixture)
     public async Task A_Raft_leader_with_an_alarm_exports_every_metric(bool hostsOtherGrains)
     {
         string[] flags = ["--metrics=extensive", "--election-timeout=10000", $"--enable-grain-dashboard={hostsOtherGrains}"];
-        await using var group = await RaftGroup.Start(Product.Granary, 2, Stop, flags);
+        await using var group = new RaftGroup(Product.Granary, flags);
+        group.Prepare(3)[2].Flags.Add("--witness");
+        await group.StartAll(Stop);
         var leader = await group.AwaitLeader(Deadline, Stop);
         await RunWorkload(leader);
         var alarm = new AlarmRequest { Action = AlarmRequest.Types.AlarmAction.Activate, Alarm = AlarmType.Nospace, MemberID = 1 };
         await new Maintenance.MaintenanceClient(leader.Channel).AlarmAsync(alarm, cancellationToken: Stop);
-        await AssertExported(leader, hostsOtherGrains ? Released : Released.Where(IsIndependentOfGrainStream), "raft", "alarm");
+        var expected = hostsOtherGrains ? Released : Released.Where(IsIndependentOfGrainStream);
+        await AssertExported(leader, expected, "raft", "witness", "alarm");
     }
 
     [Fact]

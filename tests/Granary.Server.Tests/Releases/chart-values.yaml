@@ -10,6 +10,9 @@ replicas: 3
 raft:
   confirmReplicas: 0
   initialClusterState: auto
+readReplicas:
+  count: 0
+  resources: {}
 postgres:
   existingSecret: ""
   secretKey: connection
@@ -32,6 +35,13 @@ auth:
   resources:
     requests: { cpu: 10m, memory: 16Mi }
     limits: { memory: 64Mi }
+oidc:
+  kubernetes:
+    enabled: false
+    url: https://kubernetes.default.svc.cluster.local
+    audience: granary
+  issuers: []
+  rules: []
 backup:
   url: ""
   interval: 10s

@@ -3,11 +3,19 @@ using Xunit.MicrosoftTestingPlatform;
 
 namespace Granary.Streams.Tests.Processes;
 
-/// <summary>Runs the tests or, with <c>serve</c>, a server that hosts this assembly's grains and that a test can kill.</summary>
+/// <summary>
+/// Runs the tests. With <c>serve</c>, it is a server that hosts this assembly's grains and that a test can kill. With <c>fixture</c>, it
+/// writes a <see cref="SubscriptionsFixture"/>.
+/// </summary>
 internal static class EntryPoint
 {
-    public static Task<int> Main(string[] args) => args is ["serve", ..]
-        ? GranaryHost.RunAsync(args, static silo => silo.AddGranaryClient().AddGranaryDurableSubscriptions(
-            static options => options.CheckpointInterval = TimeSpan.FromMilliseconds(200)))
-        : TestPlatformTestFramework.RunAsync(args, SelfRegisteredExtensions.AddSelfRegisteredExtensions);
+    public static string Program => Path.Combine(AppContext.BaseDirectory, typeof(EntryPoint).Assembly.GetName().Name!);
+
+    public static Task<int> Main(string[] args) => args switch
+    {
+        ["serve", ..] => GranaryHost.RunAsync(args, static silo => silo.AddGranaryClient().AddGranaryDurableSubscriptions(
+            static options => options.CheckpointInterval = TimeSpan.FromMilliseconds(200))),
+        ["fixture", var commit, var program] => SubscriptionsFixture.Write(commit, program),
+        _ => TestPlatformTestFramework.RunAsync(args, SelfRegisteredExtensions.AddSelfRegisteredExtensions),
+    };
 }

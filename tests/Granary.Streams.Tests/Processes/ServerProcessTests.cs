@@ -45,8 +45,7 @@ public sealed partial class ServerProcessTests
     [Trait(Tier.Name, Tier.Full)]
     public async Task Subscribers_get_every_event_in_order_when_the_leader_and_then_all_members_are_killed()
     {
-        var program = Path.Combine(AppContext.BaseDirectory, typeof(EntryPoint).Assembly.GetName().Name!);
-        await using var group = new RaftGroup(Product.Granary) { Program = program };
+        await using var group = new RaftGroup(Product.Granary) { Program = EntryPoint.Program };
         var options = new GranaryClientOptions();
         List<IPEndPoint> gateways = [];
         foreach (var member in group.Prepare(3))

@@ -1,0 +1,18 @@
+namespace Granary.TestSupport;
+
+/// <summary>The commits of the releases that tests run side by side with this build.</summary>
+public static class Releases
+{
+    /// <summary>0.1.0-alpha.0.382, with store format 5.</summary>
+    public const string BeforeClusterVersions = "24c8dc8";
+
+    /// <summary>0.1.0-alpha.0.565, without write origins, lease checkpoints, blob files and identity providers.</summary>
+    public const string BeforeVersion3 = "f94ac1f";
+
+    /// <summary>0.1.0-alpha.0.776.</summary>
+    public const string Last = "ffbdc07";
+
+    /// <summary>Returns the server of a release. The first call builds it.</summary>
+    public static Task<string> Program(string commit, CancellationToken cancellationToken) =>
+        Repository.Tool("get-release", cancellationToken, commit);
+}
