@@ -29,6 +29,9 @@ internal sealed record ApiOptions
     /// <summary>Whether this member serves all requests even as a learner.</summary>
     public bool IsReadReplica { get; init; }
 
+    /// <summary>Whether this member keeps the cluster version from rising.</summary>
+    public bool HoldsUpgrade { get; init; }
+
     public required TimeSpan WatchProgressNotifyInterval { get; init; }
 
     public required int WatchStreamBufferBytes { get; init; }

@@ -19,6 +19,9 @@ internal static class ProductVersion
     /// <summary>The trailer with the cluster version, in the response to such a call.</summary>
     public const string ClusterMetadataKey = "granary-cluster-version";
 
+    /// <summary>The trailer of a member that holds an upgrade, with the cluster version that it supports.</summary>
+    public const string HoldMetadataKey = "granary-upgrade-hold";
+
     public static string Granary { get; } =
         typeof(ProductVersion).Assembly.GetCustomAttribute<AssemblyInformationalVersionAttribute>()!.InformationalVersion.Split('+')[0];
 }

@@ -26,7 +26,7 @@ public sealed class PostgresEngine : IClusterEngine, IReplicaSource
         (_options, _times, _loggers) = (options, times, loggers);
         _logger = loggers.CreateLogger<PostgresEngine>();
         _database = PostgresStart.Open(options, _logger, cancellationToken);
-        _registry = new PostgresMemberRegistry(_database);
+        _registry = new PostgresMemberRegistry(_database, options.HoldsUpgrade);
     }
 
     public string Location => _database.Location;

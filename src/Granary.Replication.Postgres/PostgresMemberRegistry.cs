@@ -3,7 +3,7 @@ using Granary.Replication.Engines;
 namespace Granary.Replication.Postgres;
 
 /// <summary>Runs the statements of <see cref="PostgresMembers"/>, each in a session of its own.</summary>
-internal sealed class PostgresMemberRegistry(PostgresDatabase database) : IMemberRegistry, ICertificateRegistry
+internal sealed class PostgresMemberRegistry(PostgresDatabase database, bool holdsUpgrade) : IMemberRegistry, ICertificateRegistry
 {
     private volatile int _version = ClusterVersion.First;
 
@@ -15,7 +15,8 @@ internal sealed class PostgresMemberRegistry(PostgresDatabase database) : IMembe
         return PostgresMembers.Read(session, database);
     });
 
-    public Task<RegisteredMember> Join(RegisteredMember member) => database.Attempt(session => PostgresMembers.Join(session, database, member));
+    public Task<RegisteredMember> Join(RegisteredMember member) =>
+        database.Attempt(session => PostgresMembers.Join(session, database, member, holdsUpgrade));
 
     public Task<RegisteredMember> Add(IReadOnlyList<string> peerUrls, int? maxLearners) => database.Attempt(session => PostgresMembers.Add(session, database, peerUrls, maxLearners));
 

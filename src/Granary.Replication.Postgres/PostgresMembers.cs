@@ -18,19 +18,26 @@ internal static class PostgresMembers
     /// Makes a process the member with its name, which ends any other process of that name. Under a new name, the process becomes the member that was added
     /// with one of its peer URLs, or else a new member.
     /// </summary>
-    public static RegisteredMember Join(PostgresSession session, PostgresDatabase database, RegisteredMember member) => Change(session, database, members =>
-    {
-        ClusterVersion.Require(PostgresSchema.ReadClusterVersion(session, database));
-        var known = members.FirstOrDefault(one => one.Name == member.Name)
-            ?? members.FirstOrDefault(one => one.Name.Length == 0 && UrlComparer.Overlap(one.PeerUrls, member.PeerUrls));
-        return session.Sql(
-            $"""
-            INSERT INTO {database.Members} ({Columns}) VALUES ($1, $2, $3, $4, $5, $6, false, $7, $8)
-            ON CONFLICT (id) DO UPDATE SET name = $2, peer_urls = $3, client_urls = $4, silo = $5, process = $6, release = $7, max_version = $8
-            RETURNING {Columns}
-            """,
-            [(long)(known?.Id ?? RandomId.New()), member.Name, member.PeerUrls.ToArray(), member.ClientUrls.ToArray(), member.Silo, member.Process, member.Release, (long)member.MaxVersion]);
-    });
+    public static RegisteredMember Join(
+        PostgresSession session, PostgresDatabase database, RegisteredMember member, bool holdsUpgrade = false) =>
+        Change(session, database, members =>
+        {
+            var version = PostgresSchema.ReadClusterVersion(session, database);
+            ClusterVersion.Require(version);
+            long maxVersion = holdsUpgrade ? ClusterVersion.Held(version, [.. members.Select(one => one.MaxVersion)]) : member.MaxVersion;
+            var known = members.FirstOrDefault(one => one.Name == member.Name)
+                ?? members.FirstOrDefault(one => one.Name.Length == 0 && UrlComparer.Overlap(one.PeerUrls, member.PeerUrls));
+            var id = (long)(known?.Id ?? RandomId.New());
+            var (peerUrls, clientUrls) = (member.PeerUrls.ToArray(), member.ClientUrls.ToArray());
+            return session.Sql(
+                $"""
+                INSERT INTO {database.Members} ({Columns}) VALUES ($1, $2, $3, $4, $5, $6, false, $7, $8)
+                ON CONFLICT (id) DO UPDATE
+                SET name = $2, peer_urls = $3, client_urls = $4, silo = $5, process = $6, release = $7, max_version = $8
+                RETURNING {Columns}
+                """,
+                [id, member.Name, peerUrls, clientUrls, member.Silo, member.Process, member.Release, maxVersion]);
+        });
 
     public static RegisteredMember Add(PostgresSession session, PostgresDatabase database, IReadOnlyList<string> urls, int? maxLearners) =>
         Change(session, database, members =>

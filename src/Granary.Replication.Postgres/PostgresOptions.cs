@@ -21,6 +21,9 @@ public sealed record PostgresOptions
     /// <summary>Whether this member may host an application's grains, and so declares unreachable silos dead.</summary>
     public bool FailsOverGrains { get; init; }
 
+    /// <summary>Whether this member keeps the cluster version from rising, and the tables from being upgraded.</summary>
+    public bool HoldsUpgrade { get; init; }
+
     /// <summary>The clock for the waits of a joining silo.</summary>
     public TimeProvider Clock { get; init; } = TimeProvider.System;
 }

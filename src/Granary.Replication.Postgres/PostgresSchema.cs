@@ -131,8 +131,10 @@ internal static class PostgresSchema
     internal static List<(int ClusterVersion, string Sql)> LaterSteps { get; } = [];
 
     /// <summary>Creates or upgrades the tables in one transaction.</summary>
-    /// <exception cref="EngineFailedException">The tables belong to a newer release, or the user lacks a privilege.</exception>
-    public static void Ensure(PostgresSession session, PostgresDatabase database)
+    /// <exception cref="EngineFailedException">
+    /// The tables belong to a newer release, they need an upgrade that is held, or the user lacks a privilege.
+    /// </exception>
+    public static void Ensure(PostgresSession session, PostgresDatabase database, bool holdsUpgrade)
     {
         try
         {
@@ -148,6 +150,13 @@ internal static class PostgresSchema
             {
                 throw new EngineFailedException(
                     $"the tables in schema {database.SchemaName} have version {version}, but this release supports up to {Steps.Length + LaterSteps.Count}: run the release that wrote them, or a newer one");
+            }
+
+            if (holdsUpgrade && version > 0 && version < Steps.Length)
+            {
+                throw new EngineFailedException(
+                    $"the tables in schema {database.SchemaName} need an upgrade that cannot be undone, and --hold-upgrade is set: " +
+                    "back up the database, and start without that flag");
             }
 
             if (version < Steps.Length)

@@ -22,7 +22,7 @@ public static partial class PostgresStart
             return database.WhenReachable(
                 session =>
                 {
-                    PostgresSchema.Ensure(session, database);
+                    PostgresSchema.Ensure(session, database, options.HoldsUpgrade);
                     return database;
                 },
                 logger,

@@ -196,7 +196,7 @@ internal sealed class RaftMember : IAsyncDisposable
 
                     ClusterVersion.Require(next.Version);
                     (row.Name, row.DirectoryId, row.IsWitness) = (Options.Name, Identity.DirectoryId, Identity.IsWitness);
-                    (row.Release, row.MaxVersion) = (Options.Release, ClusterVersion.Supported);
+                    (row.Release, row.MaxVersion) = (Options.Release, Options.HoldsUpgrade ? next.HeldVersion() : ClusterVersion.Supported);
                     (row.HostsOnlyStore, row.IsReadReplica) = (!Options.FailsOverGrains, Options.IsReadReplica);
                     next.RaiseVersion();
                     next.RetireSilos(silo => silo.MemberId == Id);

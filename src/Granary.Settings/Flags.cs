@@ -104,6 +104,10 @@ internal static class Flags
                 (o, v) => o with { Times = o.Times with { ElectionTimeout = TimeSpan.FromMilliseconds(FlagValues.PositiveInt(v)) } }),
             new("leader-lease-reads", "", "Serve linearizable reads from the leader's lease, which trusts its clock (default: false).",
                 (o, v) => o with { Times = o.Times with { ReadsByLease = FlagValues.Bool(v) } }),
+            new("hold-upgrade", "",
+                "Keep the cluster version and the stored formats as they are, so that you can return to the previous release " +
+                "(default: false).",
+                (o, v) => o with { HoldsUpgrade = FlagValues.Bool(v) }, IsOwn: true),
             .. Renamed("max-learners", "N", "Maximum number of learners in the cluster (default: 1).",
                 (o, v) => o with { MaxLearners = FlagValues.Limit(v, whenZero: 0) }),
             .. Renamed("corrupt-check-time", "DURATION", "How often the leader compares the replicas of all members; 0 disables the check (default: 0).",

@@ -109,8 +109,11 @@ internal sealed record ServerOptions
     /// <summary>The maximum number of client connections. The default is the open file limit minus the server's own needs.</summary>
     public int MaxConnections { get; init; } = ProcessLimits.FilesForConnections;
 
-    /// <summary>The maximum size of the database in bytes; negative for no limit.</summary>
+    /// <summary>The maximum size of the data and its history in bytes; negative for no limit.</summary>
     public long QuotaBackendBytes { get; init; } = 2L << 30;
+
+    /// <summary>Whether the cluster version and the stored formats stay as they are, so that the previous release can return.</summary>
+    public bool HoldsUpgrade { get; init; }
 
     public int CompactionBatchLimit { get; init; } = 1000;
 
@@ -213,6 +216,7 @@ internal sealed record ServerOptions
         QuotaBackendBytes = QuotaBackendBytes,
         MaxLearners = MaxLearners,
         IsReadReplica = Raft.IsReadReplica,
+        HoldsUpgrade = HoldsUpgrade && Engine != Engine.Memory,
         WatchProgressNotifyInterval = WatchProgressNotifyInterval,
         WatchStreamBufferBytes = WatchStreamBufferBytes,
         WarningApplyDuration = WarningApplyDuration,

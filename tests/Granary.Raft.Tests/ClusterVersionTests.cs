@@ -16,4 +16,17 @@ public sealed class ClusterVersionTests
         state.RaiseVersion();
         Assert.Equal(expected, state.Version);
     }
+
+    [Theory]
+    [InlineData(2, 2, 2, 2, 2)]
+    [InlineData(2, 2, 3, 3, 2)]
+    [InlineData(2, 2, 2, 2, 0)]
+    [InlineData(3, 3, 3, 3, 3)]
+    [InlineData(3, 1, 0, 0, 0)]
+    [InlineData(3, 2, 3, 0, 0)]
+    public void A_member_holds_the_version_of_an_existing_cluster_but_not_of_a_new_one(int expected, int current, params int[] published)
+    {
+        var members = published.Select(version => new MemberRow { MaxVersion = version });
+        Assert.Equal(expected, new ClusterState { Version = current, Members = { members } }.HeldVersion());
+    }
 }

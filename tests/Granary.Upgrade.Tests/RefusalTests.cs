@@ -38,6 +38,13 @@ public sealed class RefusalTests
     }
 
     [Fact]
+    public async Task A_migration_is_refused_while_the_upgrade_is_held()
+    {
+        await using var data = DataCopy.Of(DataCopy.Format1Killed, [.. FixtureFlags.Embedded, "--hold-upgrade=true"]);
+        await AssertHostRefuses(data, "needs a migration", "--hold-upgrade");
+    }
+
+    [Fact]
     public async Task An_unknown_column_family_is_refused()
     {
         await using var data = DataCopy.Of(Current);

@@ -71,7 +71,7 @@ internal sealed partial class ExternalTokens(
         if (verdict is TokenVerdict.Accepted && members.Version is < ClusterVersion.ExternalIdentities and var version)
         {
             var reason = $"identity providers need cluster version {ClusterVersion.ExternalIdentities}, but it is {version}; "
-                + "upgrade and start every member";
+                + "upgrade and start every member, without --hold-upgrade";
             verdict = new TokenVerdict.Rejected(reason, new EtcdError(StatusCode.FailedPrecondition, $"granary: {reason}"));
         }
 

@@ -19,6 +19,8 @@ internal sealed class ClusterMembers(Replica replica, RoleLoop roles, IMemberReg
 
     public int Version => registry.Version;
 
+    public int? HeldVersion => options.HoldsUpgrade ? registry.Version : null;
+
     public IEnumerable<string> Warnings => registry.Warnings;
 
     public IReadOnlyList<RegisteredMember> LastKnown => directory.LastKnown;

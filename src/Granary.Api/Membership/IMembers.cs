@@ -10,6 +10,12 @@ internal interface IMembers
     /// <summary>The <see cref="ClusterVersion"/>.</summary>
     int Version { get; }
 
+    /// <summary>
+    /// The version to which this member holds the stored formats; null if it holds no upgrade. For a single server it can be below
+    /// <see cref="Version"/>, which also covers what is only sent between members.
+    /// </summary>
+    int? HeldVersion { get; }
+
     /// <inheritdoc cref="IMemberRegistry.Warnings"/>
     IEnumerable<string> Warnings { get; }
 

@@ -21,6 +21,9 @@ internal sealed class SoleMember(
 {
     public int Version => Cluster?.Version ?? ClusterVersion.Supported;
 
+    // A server that holds an upgrade does not grow.
+    public int? HeldVersion => options.HoldsUpgrade ? ClusterVersion.HeldAt(replica.State.Format) : null;
+
     public IEnumerable<string> Warnings => Cluster?.Warnings ?? [];
 
     public IReadOnlyList<RegisteredMember> LastKnown => Cluster?.LastKnown ?? [];

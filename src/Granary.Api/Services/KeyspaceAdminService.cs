@@ -132,11 +132,13 @@ internal sealed class KeyspaceAdminService(
     // A leader of an earlier release does not have the grain methods.
     private void RequireClusterVersion()
     {
-        if (members.Version < ClusterVersion.RangesAndLimits)
+        var version = members.HeldVersion ?? members.Version;
+        if (version < ClusterVersion.RangesAndLimits)
         {
             throw CallErrors.Of(
                 StatusCode.FailedPrecondition,
-                $"granary: changes of ranges and limits need cluster version {ClusterVersion.RangesAndLimits}, but it is {members.Version}; upgrade and start every member");
+                $"granary: changes of ranges and limits need cluster version {ClusterVersion.RangesAndLimits}, but it is {version}; " +
+                "upgrade and start every member, without --hold-upgrade");
         }
     }
 }

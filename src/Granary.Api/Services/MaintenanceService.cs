@@ -9,6 +9,7 @@ using Granary.Grains.Maintenance;
 using Granary.Mvcc.Errors;
 using Granary.Protos;
 using Granary.Replication.Commits;
+using Granary.Replication.Engines;
 using Granary.Replication.Roles;
 using Granary.Storage.Replicas;
 using Grpc.Core;
@@ -36,7 +37,12 @@ internal sealed class MaintenanceService(
         if (call.Metadata(ProductVersion.MetadataKey) is not null)
         {
             call.AddTrailer(ProductVersion.MetadataKey, ProductVersion.Granary);
-            call.AddTrailer(ProductVersion.ClusterMetadataKey, members.Version.ToString(CultureInfo.InvariantCulture));
+            var held = members.HeldVersion;
+            call.AddTrailer(ProductVersion.ClusterMetadataKey, (held ?? members.Version).ToString(CultureInfo.InvariantCulture));
+            if (held is not null)
+            {
+                call.AddTrailer(ProductVersion.HoldMetadataKey, ClusterVersion.Supported.ToString(CultureInfo.InvariantCulture));
+            }
         }
 
         var state = replica.State;

@@ -45,6 +45,13 @@ internal sealed class DiskReplica(ServerOptions options, DataDirectory directory
         _lock = DirectoryLock.Take(directory.Path);
         if (directory.NeedsMigration)
         {
+            if (options.HoldsUpgrade)
+            {
+                throw new SettingsException(
+                    $"{directory.Path} needs a migration that cannot be undone, and --hold-upgrade is set: " +
+                    "copy the directory, and start without that flag");
+            }
+
             DataMigration.Run(directory.Migration with { MemoryBytes = options.StoreMemoryBytes }, loggers.CreateLogger<DataMigration>(), cancellationToken);
         }
     }

@@ -66,6 +66,15 @@ internal sealed partial class ClusterGrowth(
         }
     }
 
+    /// <exception cref="SettingsException">The server must stay able to return to its earlier release.</exception>
+    public static void RefuseIfHeld(ServerOptions options)
+    {
+        if (options.HoldsUpgrade)
+        {
+            throw new SettingsException("a single server's change to the Raft engine cannot be undone: start it without --hold-upgrade");
+        }
+    }
+
     [LoggerMessage(11, LogLevel.Information, "changed to engine Raft: data in {Location}")]
     private static partial void LogGrown(ILogger logger, string location);
 
@@ -74,6 +83,7 @@ internal sealed partial class ClusterGrowth(
     {
         try
         {
+            RefuseIfHeld(server.Options);
             var options = EngineChoice.AsRaft(ServerRestart.OptionsAfter(server.Options));
             var peer = PeerEndpoint.Of(options);
             GatewayPort.Of(options, peer);

@@ -4,6 +4,7 @@ using Granary.Hosting.Membership;
 using Granary.Hosting.OrleansClients;
 using Granary.Log.Segments;
 using Granary.Replication.Commits;
+using Granary.Replication.Engines;
 using Granary.Replication.Transitions;
 using Granary.Settings;
 using Granary.Storage.Replicas;
@@ -47,7 +48,8 @@ internal sealed class EmbeddedModule(ServerContext server) : SingleServerModule(
         directory.RefuseSharedLog();
         var disk = LockReplica(resources, directory, cancellationToken);
         var (replica, records) = await ReplayLog(Server, resources, directory, disk, cancellationToken);
-        var log = CommitLog.Open(records, replica, LogOptions with { Capacity = disk.Capacity }, Loggers.CreateLogger<CommitLog>());
+        var logOptions = LogOptions with { Capacity = disk.Capacity, ClusterVersion = () => VersionOf(Options, replica) };
+        var log = CommitLog.Open(records, replica, logOptions, Loggers.CreateLogger<CommitLog>());
         var sole = new SoleLog(resources.Add(log));
         _growth = new ClusterGrowth(Server, Port, resources, directory, disk, sole);
         return new ServerStorage(replica, sole, disk.TemporarySpace, directory.Path) { StoreFailed = disk.Failed };
@@ -86,7 +88,10 @@ internal sealed class EmbeddedModule(ServerContext server) : SingleServerModule(
         var records = resources.Add(SegmentLog.Open(sizes, replay.AppliedIndex, replay.Apply, logger));
         replay.Publish();
         await disk.Verified;
-        disk.StartUpkeep(static () => true);
+        disk.StartUpkeep(() => VersionOf(server.Options, replay.Replica) >= ClusterVersion.BlobFiles);
         return (replay.Replica, records);
     }
+
+    private static int VersionOf(ServerOptions options, Replica replica) =>
+        options.HoldsUpgrade ? ClusterVersion.HeldAt(replica.State.Format) : ClusterVersion.Supported;
 }

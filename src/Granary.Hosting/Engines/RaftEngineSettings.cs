@@ -17,6 +17,7 @@ internal static class RaftEngineSettings
         ListenEndPoints = [.. options.ListenPeerUrls.Select(static url => url.EndPoint!)],
         Security = tls,
         Release = ProductVersion.Granary,
+        HoldsUpgrade = options.HoldsUpgrade,
         Times = options.Times,
         IsJoining = options.Raft.IsJoining,
         IsWitness = options.Raft.IsWitness,

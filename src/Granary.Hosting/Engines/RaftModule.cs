@@ -115,6 +115,7 @@ internal sealed class RaftModule(ServerContext server, SiloPort port) : ClusterM
                 "Start it without that flag and add them with `etcdctl member add`, or restore a snapshot of it on every member");
         }
 
+        ClusterGrowth.RefuseIfHeld(Options);
         await using var resources = new ResourceStack();
         var disk = LockReplica(resources, directory, cancellationToken);
         var (replica, _) = await EmbeddedModule.ReplayLog(Server, resources, directory, disk, cancellationToken);

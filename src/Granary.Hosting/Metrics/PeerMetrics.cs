@@ -31,7 +31,7 @@ internal sealed class PeerMetrics
         meter.CreateObservableGauge(
             "granary.member.max_version",
             () => members.LastKnown.Select(static member => new Measurement<long>(member.MaxVersion, Label("member", member), new("release", member.Release))),
-            description: "The highest cluster version that a member's release supports; 0 until it has started.");
+            description: "The highest cluster version that a member supports and does not hold back; 0 until it has started.");
         _failures = meter.CreateCounter<long>("etcd_network_peer_sent_failures_total", description: "Probes to which another member did not respond.");
         _roundTrips = meter.CreateHistogram(
             "etcd_network_peer_round_trip_time_seconds",

@@ -1,8 +1,10 @@
 using System.Net;
 using Granary.Api;
+using Granary.Api.Membership;
 using Granary.Hosting.Data;
 using Granary.Hosting.Listening;
 using Granary.Hosting.OrleansClients;
+using Granary.Replication.Engines;
 using Granary.Settings;
 using Orleans.Runtime;
 
@@ -15,6 +17,11 @@ internal static partial class StartupLog
     {
         var state = storage.Replica.State;
         Log.Started(logger, ProductVersion.Granary, options.Engine, storage.Location, state.Revision, state.Term);
+        if (services.GetRequiredService<IMembers>().HeldVersion is { } held)
+        {
+            Log.Holding(logger, held, ClusterVersion.Supported);
+        }
+
         LogUrls(logger, options, services.GetRequiredService<BoundUrls>());
         if (services.GetService<GatewayPort>() is { } orleans)
         {
@@ -58,6 +65,10 @@ internal static partial class StartupLog
     {
         [LoggerMessage(1, LogLevel.Information, "granary {Version}: engine {Engine}, data in {Place}, revision {Revision}, term {Term}")]
         public static partial void Started(ILogger logger, string version, Engine engine, string place, long revision, long term);
+
+        [LoggerMessage(12, LogLevel.Information,
+            "holding the upgrade at cluster version {Version}, of {Supported} supported: restart without --hold-upgrade to finish it")]
+        public static partial void Holding(ILogger logger, int version, int supported);
 
         [LoggerMessage(2, LogLevel.Information, "serving {Service} on {Url}")]
         public static partial void Listening(ILogger logger, string service, string url);

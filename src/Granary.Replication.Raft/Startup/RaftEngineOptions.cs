@@ -31,6 +31,9 @@ public sealed record RaftEngineOptions
     /// <summary>This build's version, as the other members see it.</summary>
     public string Release { get; init; } = "";
 
+    /// <summary>Whether this member keeps the cluster version from rising.</summary>
+    public bool HoldsUpgrade { get; init; }
+
     public ClusterTimes Times { get; init; } = new();
 
     /// <inheritdoc cref="RaftOptions.Clock"/>

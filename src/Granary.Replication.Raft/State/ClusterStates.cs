@@ -42,6 +42,10 @@ internal static class ClusterStates
         }
     }
 
+    /// <inheritdoc cref="ClusterVersion.Held"/>
+    public static int HeldVersion(this ClusterState state) =>
+        ClusterVersion.Held(state.Version, [.. state.Members.Select(static member => member.MaxVersion)]);
+
     public static void RaiseVersion(this ClusterState state)
     {
         // A minority of the founders must not lock out the others, which may run the first release that had this engine.

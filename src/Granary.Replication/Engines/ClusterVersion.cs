@@ -1,3 +1,5 @@
+using Granary.Storage.Replicas;
+
 namespace Granary.Replication.Engines;
 
 /// <summary>The version of the formats that the members of a cluster share: log records, messages and the database schema.</summary>
@@ -26,6 +28,26 @@ public static class ClusterVersion
 
     /// <summary>Returns the cluster version for members that support the given ones. A member that has never started has 0, and is checked when it does.</summary>
     public static int Raised(int current, IEnumerable<int> maxVersions) => Math.Max(current, maxVersions.Where(static version => version > 0).DefaultIfEmpty().Min());
+
+    /// <summary>
+    /// Returns the version that a member publishes while it holds an upgrade: the one that the cluster has without it. A new cluster has no
+    /// release to return to, and gets the newest.
+    /// </summary>
+    /// <param name="current">The cluster version.</param>
+    /// <param name="maxVersions">The versions that the members have published so far, including this member's previous process.</param>
+    public static int Held(int current, IReadOnlyCollection<int> maxVersions) =>
+        maxVersions.Any(static version => version > 0) ? Math.Min(Supported, Raised(current, maxVersions)) : Supported;
+
+    /// <summary>
+    /// Returns the version of a single server that holds an upgrade: the highest one that leaves its store in a format. No other member
+    /// records which release it had.
+    /// </summary>
+    public static int HeldAt(byte storeFormat) => storeFormat switch
+    {
+        < StoreFormat.Extended => First,
+        StoreFormat.Extended => RangesAndLimits,
+        _ => WriteOrigins,
+    };
 
     /// <exception cref="EngineFailedException">This release is too old for a cluster of that version.</exception>
     public static void Require(int version)

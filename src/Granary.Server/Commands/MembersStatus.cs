@@ -36,7 +36,7 @@ internal static class MembersStatus
                 new Text(status?.RaftAppliedIndex.ToString(CultureInfo.InvariantCulture) ?? ""),
                 new Text(status is null ? "" : (newest - (long)status.RaftAppliedIndex).ToString(CultureInfo.InvariantCulture)),
                 new Text(status?.Header.Revision.ToString("N0", CultureInfo.InvariantCulture) ?? ""),
-                new Text(report?.GranaryVersion ?? ""),
+                new Text($"{report?.GranaryVersion}{(report?.HeldBackVersion is null ? "" : " (held)")}"),
                 new Markup(IsWitness(member) ? "[grey]not checked[/]" : error is null ? "[green]healthy[/]" : $"[red]{Markup.Escape(error)}[/]"));
         }
 

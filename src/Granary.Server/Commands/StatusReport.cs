@@ -19,6 +19,9 @@ internal sealed record StatusReport(string Address, StatusResponse Status, strin
     /// <summary>The state of its backup; null if it does not report one. A lagging backup does not make a server unhealthy, because a restart would not help.</summary>
     public BackupStatusResponse? Backup { get; init; }
 
+    /// <summary>If the server holds an upgrade, the cluster version that its release supports; otherwise null.</summary>
+    public string? HeldBackVersion { get; init; }
+
     public bool IsHealthy => Status.Errors.Count == 0;
 
     /// <summary>Asks a server. Granary returns its versions in trailers if the request has a header for that.</summary>
@@ -30,7 +33,10 @@ internal sealed record StatusReport(string Address, StatusResponse Status, strin
             var status = await call.ResponseAsync;
             var trailers = call.GetTrailers();
             var isKnown = int.TryParse(trailers.GetValue(ProductVersion.ClusterMetadataKey), CultureInfo.InvariantCulture, out var cluster);
-            return new StatusReport(server.Address, status, trailers.GetValue(ProductVersion.MetadataKey), isKnown ? cluster : null);
+            return new StatusReport(server.Address, status, trailers.GetValue(ProductVersion.MetadataKey), isKnown ? cluster : null)
+            {
+                HeldBackVersion = trailers.GetValue(ProductVersion.HoldMetadataKey),
+            };
         },
         cancellationToken);
 
@@ -73,6 +79,11 @@ internal sealed record StatusReport(string Address, StatusResponse Status, strin
             Row("cluster version", new Text(cluster.ToString(CultureInfo.InvariantCulture)));
         }
 
+        if (HeldBackVersion is { } supported)
+        {
+            Row("upgrade", new Markup($"[yellow]held by --hold-upgrade[/]; this release supports version {Markup.Escape(supported)}"));
+        }
+
         Row("etcd version", new Text($"{Status.Version} (storage {Status.StorageVersion})"));
         Row("revision", new Text(Status.Header.Revision.ToString("N0", CultureInfo.InvariantCulture)));
         Row("term, index", new Text($"{Status.RaftTerm}, {Status.RaftAppliedIndex}"));
@@ -98,6 +109,7 @@ internal sealed record StatusReport(string Address, StatusResponse Status, strin
         ["version"] = Status.Version,
         ["granaryVersion"] = GranaryVersion,
         ["clusterVersion"] = ClusterVersion,
+        ["upgradeHeld"] = HeldBackVersion is not null,
         ["storageVersion"] = Status.StorageVersion,
         ["revision"] = Status.Header.Revision,
         ["term"] = Status.RaftTerm,

@@ -4,15 +4,13 @@ namespace Granary.Cluster.Tests.Postgres;
 [Trait(Tier.Name, Tier.Full)]
 public sealed class PostgresReleaseTests : PostgresTest
 {
-    private const string Commit = "24c8dc8";
-
     [Fact]
     public async Task The_release_refuses_a_store_with_a_limit_and_leaves_it_usable()
     {
         await using var server = await Server.Start(Product.Granary, Stop, "--engine=embedded");
         Assert.Equal(0, (await Tool.Granary(Stop, "limit", "set", "--prefix", "a", "--max-keys", "7", "--endpoints", server.Endpoint)).ExitCode);
         await server.Stop(Stop);
-        server.Program = await Repository.Tool("get-release", Stop, Commit);
+        server.Program = await Releases.Program(Releases.BeforeClusterVersions, Stop);
         Assert.Contains("format 6", (await server.StartExpectingRefusal(Stop)).Said, StringComparison.Ordinal);
 
         server.Program = null;
@@ -23,7 +21,7 @@ public sealed class PostgresReleaseTests : PostgresTest
     [Fact]
     public async Task Old_and_new_members_serve_side_by_side_under_an_old_and_a_new_leader()
     {
-        var release = await Repository.Tool("get-release", Stop, Commit);
+        var release = await Releases.Program(Releases.BeforeClusterVersions, Stop);
         var servers = Enumerable.Range(0, 3).Select(_ => NotStarted(null, "--election-timeout=10000")).ToList();
         foreach (var server in servers)
         {
@@ -32,6 +30,9 @@ public sealed class PostgresReleaseTests : PostgresTest
         }
 
         var lease = (await new Lease.LeaseClient(servers[0].Channel).LeaseGrantAsync(new LeaseGrantRequest { TTL = 1000 }, cancellationToken: Stop)).ID;
+        var holding = NotStarted(null, "--hold-upgrade");
+        Assert.Contains("need an upgrade that cannot be undone", (await holding.StartExpectingRefusal(Stop)).Said, StringComparison.Ordinal);
+
         await Upgrade(servers[1]);
         Assert.True(await Database.IsLedBy(servers[0], Stop));
         await AssertAllServe();
