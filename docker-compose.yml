@@ -117,7 +117,7 @@ services:
       - --name=granary-1
       - --data-dir=/data
       - --listen-client-urls=http://0.0.0.0:2379
-      - --advertise-client-urls=http://granary-1:2379
+      - --advertise-client-urls=http://localhost:2381
       - --listen-peer-urls=https://0.0.0.0:2380
       - --initial-advertise-peer-urls=https://granary-1:2380
       - --peer-auto-tls
@@ -136,7 +136,7 @@ services:
       - --name=granary-2
       - --data-dir=/data
       - --listen-client-urls=http://0.0.0.0:2379
-      - --advertise-client-urls=http://granary-2:2379
+      - --advertise-client-urls=http://localhost:2382
       - --listen-peer-urls=https://0.0.0.0:2380
       - --initial-advertise-peer-urls=https://granary-2:2380
       - --peer-auto-tls
@@ -155,7 +155,7 @@ services:
       - --name=granary-3
       - --data-dir=/data
       - --listen-client-urls=http://0.0.0.0:2379
-      - --advertise-client-urls=http://granary-3:2379
+      - --advertise-client-urls=http://localhost:2383
       - --listen-peer-urls=https://0.0.0.0:2380
       - --initial-advertise-peer-urls=https://granary-3:2380
       - --peer-auto-tls
@@ -168,12 +168,12 @@ services:
       - data-3:/data
 
   jaeger:
-    image: jaegertracing/jaeger:latest
+    image: jaegertracing/jaeger:2.19.0
     ports:
       - "127.0.0.1:16686:16686"
 
   prometheus:
-    image: prom/prometheus:latest
+    image: prom/prometheus:v3.5.0
     volumes:
       - ./silo-config/telemetry/prometheus.yml:/etc/prometheus/prometheus.yml:ro
       - ./silo-config/telemetry/alerts.yml:/etc/prometheus/alerts.yml:ro
@@ -182,7 +182,7 @@ services:
       - "127.0.0.1:9090:9090"
 
   grafana:
-    image: grafana/grafana:latest
+    image: grafana/grafana:12.3.1
     environment:
       GF_AUTH_ANONYMOUS_ENABLED: "true"
       GF_AUTH_ANONYMOUS_ORG_ROLE: Viewer
