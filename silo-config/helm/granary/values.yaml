@@ -24,7 +24,7 @@ raft:
 
 # Raft members that serve all requests but do not vote, behind the Service NAME-read. They share the other members' settings.
 readReplicas:
-  # At most 16. After lowering it, run `etcdctl member remove` for each replica that is gone.
+  # At most 16, on Kubernetes 1.27 or newer. After lowering it, run `etcdctl member remove` for each replica that is gone.
   count: 0
   # Empty for those of the other members.
   resources: {}

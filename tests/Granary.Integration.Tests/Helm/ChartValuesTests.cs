@@ -63,6 +63,16 @@ public sealed class ChartValuesTests : IntegrationTest
     public async Task Conflicting_values_are_refused_with_the_reason(string values, string reason) =>
         Assert.Contains(reason, await Refusal("store", Image + values), StringComparison.Ordinal);
 
+    [Theory]
+    [InlineData("v1.26.15", 0, true)]
+    [InlineData("v1.26.15", 1, false)]
+    [InlineData("v1.27.0-eks-1", 1, true)]
+    public async Task Read_replicas_need_Kubernetes_1_27(string version, int count, bool isAccepted)
+    {
+        var run = await Chart.Run(["template", "store", $"--kube-version={version}", $"--set=readReplicas.count={count}"], Image, Stop);
+        Assert.Equal((isAccepted, !isAccepted), (run.ExitCode == 0, run.Error.Contains("needs Kubernetes 1.27", StringComparison.Ordinal)));
+    }
+
     [Fact]
     public async Task Every_released_value_is_accepted()
     {

@@ -28,6 +28,12 @@
   {{- if and (.readReplicas).count (ne .engine "raft") -}}
     {{- fail "readReplicas.count needs engine=raft: on PostgreSQL no member is part of a quorum, so raise replicas instead" -}}
   {{- end -}}
+  {{- /* An older Kubernetes ignores the volume retention policy. A release that already has read replicas can still be upgraded. */ -}}
+  {{- if and (.readReplicas).count (semverCompare "<1.27.0-0" $.Capabilities.KubeVersion.Version) -}}
+    {{- if not (lookup "apps/v1" "StatefulSet" $.Release.Namespace (print $name "-read")) -}}
+      {{- fail "readReplicas.count needs Kubernetes 1.27 or newer: an older one keeps the volume of a removed replica, with which its successor cannot start" -}}
+    {{- end -}}
+  {{- end -}}
   {{- if and (.readReplicas).count (gt (len $name) 47) -}}
     {{- fail (printf "the read replicas would be named %s-read, but a name may have at most 52 characters" $name) -}}
   {{- end -}}
