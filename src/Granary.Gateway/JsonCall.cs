@@ -39,10 +39,22 @@ internal sealed class JsonCall : HttpCall, IDisposable
 
     public override bool IsPastDeadline => CancellationToken.IsCancellationRequested && !_aborted.IsCancellationRequested;
 
+    /// <summary>The token of the Authorization header, if its scheme is Bearer. In HTTP the name of a scheme is case-insensitive.</summary>
+    public static string? BearerToken(HttpRequest request) =>
+        request.Headers.Authorization is [{ } header, ..] && header.Split(' ', 2, StringSplitOptions.TrimEntries) is [var scheme, var token]
+        && scheme.Equals("Bearer", StringComparison.OrdinalIgnoreCase) ? token : null;
+
     public override string? Metadata(string key) =>
-        key == TokenKey && _token is not null ? _token : Header(MetadataPrefix + key) ?? (key is Authorization or TraceParentKey or TraceStateKey ? Header(key) : null);
+        key == TokenKey && _token is not null ? _token : Header(MetadataPrefix + key) ?? PlainHeader(key);
 
     public void Dispose() => _ended.Dispose();
 
     protected override ResponseReservation NewReservation(ResponseBudget budget, bool isPlainRange) => new(budget, ResponseCopies);
+
+    private string? PlainHeader(string key) => key switch
+    {
+        Authorization => BearerToken(Http.Request) ?? Header(key),
+        TraceParentKey or TraceStateKey => Header(key),
+        _ => null,
+    };
 }

@@ -7,6 +7,7 @@ namespace Granary.Settings;
 internal sealed record IssuerOptions(string Name, string Url, string Audience)
 {
     private const int MaxNameLength = 32;
+    private const string MustBeSecure = "must be an https:// URL without credentials; http:// is allowed only for a loopback address";
 
     private static readonly string[] Keys =
     [
@@ -75,9 +76,14 @@ internal sealed record IssuerOptions(string Name, string Url, string Audience)
             ConsoleClientId = values.GetValueOrDefault("console-client-id"),
             ConsoleScopes = values.GetValueOrDefault("console-scopes", issuer.ConsoleScopes),
         };
-        var isDocument = UrlOf("url").Query.Length > 0 || issuer.Url.Contains("/.well-known/", StringComparison.Ordinal);
+
+        // Without discovery nothing is fetched from the url, so it can be any text.
+        var url = SecureUrl(issuer.Url);
+        var isDocument = url is { Query.Length: > 0 } || issuer.Url.Contains("/.well-known/", StringComparison.Ordinal);
         var problem = issuer switch
         {
+            { JwksUrl: null, JwksFile: null } when url is null => $"url {MustBeSecure}. Any other issuer needs jwks-file or jwks-url",
+            { ConsoleClientId: not null } when url is null => $"for console-client-id, url {MustBeSecure}",
             _ when isDocument => "url must be the tokens' iss claim, without /.well-known/openid-configuration or a query",
             { JwksUrl: not null, JwksFile: not null } => "set jwks-url or jwks-file, not both",
             { RefreshInterval: { TotalSeconds: < 1 } or { TotalDays: > 1 } } => "refresh-interval must be from 1s to 1d",
@@ -90,8 +96,7 @@ internal sealed record IssuerOptions(string Name, string Url, string Audience)
         string Required(string key) =>
             values.GetValueOrDefault(key) ?? throw new FormatException($"{key} is missing: each issuer needs name, url and audience");
 
-        Uri UrlOf(string key) => SecureUrl(values[key]) ?? throw new FormatException(
-            $"{values["name"]}: {key} must be an https:// URL without credentials; http:// is allowed only for a loopback address");
+        Uri UrlOf(string key) => SecureUrl(values[key]) ?? throw new FormatException($"{values["name"]}: {key} {MustBeSecure}");
     }
 
     private static Dictionary<string, string> Values(string text)

@@ -43,11 +43,6 @@ internal sealed class PlainKeysEndpoint(RpcMethods methods, RequestPipeline pipe
         }
     }
 
-    // In HTTP the name of a scheme is case-insensitive, unlike in etcd's API.
-    private static string? BearerToken(HttpRequest request) =>
-        request.Headers.Authorization.ToString().Split(' ', 2, StringSplitOptions.TrimEntries) is [var scheme, var token]
-        && scheme.Equals("Bearer", StringComparison.OrdinalIgnoreCase) ? token : null;
-
     private async Task Dispatch(HttpContext http)
     {
         var method = http.Request.Method;
@@ -58,7 +53,7 @@ internal sealed class PlainKeysEndpoint(RpcMethods methods, RequestPipeline pipe
         }
 
         var (request, calls) = (new KeyRequest(http), new KeyCalls(http, methods, pipeline));
-        calls.Token = BearerToken(http.Request)
+        calls.Token = JsonCall.BearerToken(http.Request)
             ?? await _logins.TokenFor(http.Request, login => calls.Unary<AuthenticateResponse>("Auth/Authenticate", login));
         await (method switch
         {

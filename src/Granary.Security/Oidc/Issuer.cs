@@ -1,14 +1,17 @@
 using System.Threading.Channels;
+using Granary.Api.Calls;
 using Granary.Api.Identity;
+using Granary.Mvcc.Errors;
 using Granary.Settings;
+using Grpc.Core;
 
 namespace Granary.Security.Oidc;
 
 /// <summary>Keeps the keys and the sign-in endpoints of one issuer up to date.</summary>
 /// <remarks>
-/// One loop does all loading of keys, and pauses after each attempt. A token with an unknown key ID only wakes that loop and waits for it,
-/// so no number of tokens can cause more requests, and forged tokens cannot use up the attempt that a rotated key needs. A failed attempt
-/// keeps the keys.
+/// One loop does all loading of keys, and pauses after each attempt. A token that no cached key has signed only wakes that loop and waits
+/// for it, so no number of tokens can cause more requests, and forged tokens cannot use up the attempt that a rotated key needs. A failed
+/// attempt keeps the keys.
 /// </remarks>
 internal sealed partial class Issuer
 {
@@ -46,11 +49,19 @@ internal sealed partial class Issuer
 
     public Task Run(CancellationToken stop) => SignIn is null ? RefreshKeys(stop) : Task.WhenAll(RefreshKeys(stop), RefreshEndpoints(stop));
 
-    /// <summary>The keys that match a token's header. If none does, this waits for the current key set.</summary>
-    /// <returns>Null if none matches and the current key set could not be loaded in time.</returns>
-    public async Task<List<SigningKey>?> FindKeys(string? id, string algorithm, CancellationToken cancellationToken)
+    /// <summary>
+    /// Verifies a token with the keys that match its header. If none of them has signed it, this waits for the current key set, because an
+    /// issuer may replace a key without changing its ID.
+    /// </summary>
+    /// <param name="id">The key ID in the header.</param>
+    /// <param name="algorithm">The algorithm in the header.</param>
+    /// <param name="verify">Returns null if the key has not signed the token.</param>
+    /// <param name="cancellationToken">A token that cancels the wait.</param>
+    public async Task<TokenVerdict> Verify(
+        string? id, string algorithm, Func<SigningKey, Task<TokenVerdict?>> verify, CancellationToken cancellationToken)
     {
-        if (Matching() is { Count: > 0 } cached)
+        var tried = new HashSet<SigningKey>();
+        if (await TryKeys() is { } cached)
         {
             return cached;
         }
@@ -63,23 +74,56 @@ internal sealed partial class Issuer
             _demand.Writer.TryWrite(true);
             if (Interlocked.Increment(ref _waiting) > MaxWaiting)
             {
-                return null;
+                return NotVerified(isCurrent: false);
             }
 
             // A running attempt may bring the key, but only one that starts after the token arrived proves that there is none.
             await _currentLoad.WaitAsync(timeout.Token);
-            return Matching().Count > 0 || await next.WaitAsync(timeout.Token) ? Matching() : null;
+            if (await TryKeys() is { } loaded)
+            {
+                return loaded;
+            }
+
+            var isLoaded = await next.WaitAsync(timeout.Token);
+            return await TryKeys() ?? NotVerified(isLoaded);
         }
         catch (OperationCanceledException)
         {
-            return null;
+            return NotVerified(isCurrent: false);
         }
         finally
         {
             Interlocked.Decrement(ref _waiting);
         }
 
-        List<SigningKey> Matching() => _keys.FindAll(key => key.Matches(id, algorithm));
+        async Task<TokenVerdict?> TryKeys()
+        {
+            foreach (var key in _keys)
+            {
+                if (key.Matches(id, algorithm) && tried.Add(key) && await verify(key) is { } verdict)
+                {
+                    return verdict;
+                }
+            }
+
+            return null;
+        }
+
+        TokenVerdict.Rejected NotVerified(bool isCurrent)
+        {
+            var name = Options.Name;
+            if (!isCurrent)
+            {
+                var cause = $"the keys of the issuer {name} cannot be loaded";
+                return new(
+                    $"its key {Claims.Quote(id)} is not cached, and {cause}",
+                    new EtcdError(StatusCode.Unavailable, $"granary: {cause}; see the server's log"));
+            }
+
+            return _keys.Exists(key => key.Matches(id, algorithm))
+                ? new($"its signature is not from the issuer {name}")
+                : new($"the issuer {name} has no key {Claims.Quote(id)} for {algorithm}");
+        }
     }
 
     private async Task RefreshKeys(CancellationToken stop)

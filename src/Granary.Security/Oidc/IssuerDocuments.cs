@@ -103,8 +103,8 @@ internal sealed class IssuerDocuments(IssuerOptions options)
     private string? ReadBearerToken() => options.BearerTokenFile is { } file ? ReadFile("bearer-token-file", file, TokenText.Read) : null;
 
     // A discovery document may name any host for the keys, and that host must not receive the bearer token.
-    private bool IsConfigured(Uri url) =>
-        url == options.JwksUrl || url.GetLeftPart(UriPartial.Authority) == new Uri(options.Url).GetLeftPart(UriPartial.Authority);
+    private bool IsConfigured(Uri url) => url == options.JwksUrl
+        || url.GetLeftPart(UriPartial.Authority) == IssuerOptions.SecureUrl(options.Url)?.GetLeftPart(UriPartial.Authority);
 
     private async Task<JsonElement> Fetch(Uri url, CancellationToken cancellationToken)
     {

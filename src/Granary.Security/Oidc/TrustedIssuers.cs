@@ -1,12 +1,11 @@
 using System.Buffers;
 using System.Buffers.Text;
+using System.Globalization;
 using System.Text.Json;
 using Granary.Api.Calls;
 using Granary.Api.Identity;
 using Granary.Mvcc.Auth;
-using Granary.Mvcc.Errors;
 using Granary.Settings;
-using Grpc.Core;
 using Microsoft.IdentityModel.JsonWebTokens;
 using Microsoft.IdentityModel.Tokens;
 using static Granary.Api.Calls.TokenVerdict;
@@ -69,10 +68,11 @@ internal sealed class TrustedIssuers(IEnumerable<IssuerOptions> options, ILogger
     {
         if (Claims.Text(payload, "iss") is not { } url)
         {
-            return Rejected.NoIssuer;
+            var isMissing = Claims.Find(payload, "iss").ValueKind == JsonValueKind.Undefined;
+            return isMissing ? Rejected.NoIssuer : new Rejected("its claim \"iss\" is not a string");
         }
 
-        if (_issuers.Find(issuer => issuer.Options.Url == url) is not { Options.Name: var name } issuer)
+        if (_issuers.Find(issuer => issuer.Options.Url == url) is not { } issuer)
         {
             return new Rejected($"its issuer {Claims.Quote(url)} is not exactly the url of an --oidc-issuer");
         }
@@ -88,24 +88,43 @@ internal sealed class TrustedIssuers(IEnumerable<IssuerOptions> options, ILogger
             return new Rejected("its header requires extensions (crit), which are not supported");
         }
 
-        if (await issuer.FindKeys(id, algorithm, cancellationToken) is not { } keys)
+        if (WrongType(payload) is { } wrongType)
         {
-            return new Rejected(
-                $"its key {Claims.Quote(id)} is not cached, and the keys of the issuer {name} cannot be loaded",
-                new EtcdError(StatusCode.Unavailable, $"granary: the keys of the issuer {name} cannot be loaded; see the server's log"));
+            return new Rejected(wrongType);
         }
 
-        foreach (var key in keys)
+        return await issuer.Verify(id, algorithm, key => Verify(token, payload, issuer.Options, key), cancellationToken);
+    }
+
+    // The library reports such a claim only as a token that it cannot read.
+    private static string? WrongType(JsonElement payload)
+    {
+        foreach (var claim in payload.EnumerateObject())
         {
-            if (await Verify(token, payload, issuer.Options, key) is { } verdict)
+            var value = claim.Value;
+            var expected = claim.Name switch
             {
-                return verdict;
+                "exp" or "nbf" or "iat" when !IsTime(value) => "a number of seconds",
+                "aud" when !IsText(value) && !IsTexts(value) => "a string or an array of strings",
+                "sub" when !IsText(value) && value.ValueKind != JsonValueKind.Number => "a string",
+                "jti" or "azp" when !IsText(value) => "a string",
+                _ => null,
+            };
+            if (expected is not null)
+            {
+                return $"its claim {Claims.Quote(claim.Name)} is not {expected}";
             }
         }
 
-        return new Rejected(keys.Count == 0
-            ? $"the issuer {name} has no key {Claims.Quote(id)} for {algorithm}"
-            : $"its signature is not from the issuer {name}");
+        return null;
+
+        static bool IsText(JsonElement value) => value.ValueKind is JsonValueKind.String or JsonValueKind.Null;
+
+        static bool IsTexts(JsonElement value) => value.ValueKind == JsonValueKind.Array && value.EnumerateArray().All(IsText);
+
+        // The library also accepts a number in a string.
+        static bool IsTime(JsonElement value) => value.ValueKind is JsonValueKind.Number or JsonValueKind.Null
+            || (value.ValueKind == JsonValueKind.String && double.TryParse(value.GetString(), CultureInfo.InvariantCulture, out _));
     }
 
     /// <returns>Null if the key has not signed the token.</returns>

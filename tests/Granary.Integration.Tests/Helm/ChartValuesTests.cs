@@ -14,6 +14,8 @@ public sealed class ChartValuesTests : IntegrationTest
     [InlineData("tls: {client: {existingSecret: a, clientCertAuth: true}, peer: {existingSecret: b}}\nauth: {enabled: true, existingSecret: c, clientCertSecret: d}")]
     [InlineData("backup: {url: 's3://bucket/prefix', s3: {region: eu-west-1, existingSecret: s3}}\nserviceMonitor: {enabled: true}")]
     [InlineData("oidc: null")]
+    [InlineData("tls: {client: {existingSecret: a}}\nauth: {enabled: true, existingSecret: b}\n"
+        + "oidc: {kubernetes: {enabled: true, url: rke}}")]
     public async Task Valid_values_pass_the_strict_lint_and_render(string values)
     {
         // The lint only logs a refusal by the chart's templates, so rendering must succeed too.
@@ -34,6 +36,7 @@ public sealed class ChartValuesTests : IntegrationTest
     [InlineData("backup: {interval: 10}", "interval")]
     [InlineData("extraArgs: [metrics=extensive]", "extraArgs")]
     [InlineData("podLabels: {version: 1.10}", "podLabels")]
+    [InlineData("oidc: {issuers: [{name: a, url: rke, audience: x}]}", "jwksUrl")]
     [InlineData("oidc: {issuers: [{name: a, url: 'https://a.example', audience: 'x,jwks-file=y'}]}", "audience")]
     public async Task The_schema_refuses_an_invalid_value_and_names_it(string values, string name)
     {

@@ -4,10 +4,13 @@ using System.Net;
 using System.Security.Cryptography;
 using System.Text;
 using System.Text.Json.Nodes;
+using Granary.Api.Calls;
 using Granary.Protos;
 using Granary.Security.Oidc;
+using Granary.Settings;
 using Granary.TestSupport;
 using Grpc.Core;
+using Microsoft.Extensions.Logging.Abstractions;
 
 namespace Granary.Server.Tests.IdentityProviders;
 
@@ -28,6 +31,12 @@ public sealed class TokenValidationTests(IssuerServer fixture)
     [InlineData("exp", null, "it has no exp claim")]
     [InlineData("sub", "\"ann\\noidc-group:test:devs\"", "its claim \"sub\" is not a string")]
     [InlineData("sub", null, "its claim \"sub\" is not a string")]
+    [InlineData("sub", "[\"ann\"]", "its claim \"sub\" is not a string")]
+    [InlineData("iss", "7", "its claim \"iss\" is not a string")]
+    [InlineData("exp", "\"tomorrow\"", "its claim \"exp\" is not a number")]
+    [InlineData("iat", "true", "its claim \"iat\" is not a number")]
+    [InlineData("aud", "{}", "its claim \"aud\" is not a string or an array of strings")]
+    [InlineData("jti", "7", "its claim \"jti\" is not a string")]
     public Task A_wrong_claim_is_rejected_with_the_reason(string claim, string? json, string reason) =>
         AssertRejected(TokenWith(claim, json is null ? null : JsonNode.Parse(json)), reason);
 
@@ -47,8 +56,6 @@ public sealed class TokenValidationTests(IssuerServer fixture)
         var mac = HMACSHA256.HashData(Encoding.UTF8.GetBytes(Issuer.Key.Jwk()), Encoding.UTF8.GetBytes(Content("HS256")));
         await AssertRejected($"{Content("none")}.", "its algorithm \"none\" is not allowed");
         await AssertRejected($"{Content("HS256")}.{Base64Url.EncodeToString(mac)}", "its algorithm \"HS256\" is not allowed");
-        await AssertRejected($"{Content("RS256")}.", "its signature is not from the issuer test");
-        await AssertRejected(fixture.Failing.Key.Sign(claims), "its signature is not from the issuer test");
         await AssertRejected(Issuer.Key.Sign(claims, """{"alg":"RS256","crit":["b64"]}"""), "its header requires extensions");
         await AssertRejected(TokenWith("filler", new string('x', 13_000)), "the limit is 16384");
         await AssertRejected(new string('o', 64), "opaque");
@@ -56,7 +63,10 @@ public sealed class TokenValidationTests(IssuerServer fixture)
         // The cache finds its entries by their signatures.
         var cached = Issuer.Token("bob");
         await fixture.Accepted(cached);
-        await AssertRejected($"{Content("RS256")}.{cached.Split('.')[2]}", "its signature is not from");
+
+        // Concurrently, because each waits for the next load of the keys.
+        string[] forged = [$"{Content("RS256")}.{cached.Split('.')[2]}", $"{Content("RS256")}.", fixture.Failing.Key.Sign(claims)];
+        await Task.WhenAll(forged.Select(token => AssertRejected(token, "its signature is not from the issuer test")));
 
         string Content(string algorithm) =>
             $"{IssuerKey.Encode($$"""{"alg":"{{algorithm}}","kid":"first"}""")}.{IssuerKey.Encode(claims.ToJsonString())}";
@@ -106,6 +116,57 @@ public sealed class TokenValidationTests(IssuerServer fixture)
         int Fetches() => issuer.Requests.Count(static path => path == "/keys");
     }
 
+    [Theory]
+    [InlineData("""{"alg":"ES256","kid":"first"}""")]
+    [InlineData("""{"alg":"ES256"}""")]
+    public async Task A_new_key_without_a_new_ID_is_loaded_and_forged_tokens_cause_few_fetches(string header)
+    {
+        using var issuer = new TestIssuer();
+        using var issuers = new TrustedIssuers(IssuerOptions.ParseAll(issuer.Spec), NullLogger.Instance);
+        var clock = Stopwatch.StartNew();
+        await issuers.StartAsync(Stop);
+        await Validated(issuers, issuer.Key.Sign(issuer.Claims("ann"), header));
+
+        var next = new IssuerKey("first");
+        var token = next.Sign(issuer.Claims("ann"), header);
+        var forged = await Task.WhenAll(Enumerable.Range(0, 50).Select(_ => issuers.Validate(token, Stop)));
+        Assert.All(forged, static verdict => Assert.IsType<TokenVerdict.Rejected>(verdict));
+
+        issuer.KeySet = IssuerKey.SetOf(next);
+        await Validated(issuers, token);
+        Assert.InRange(issuer.Requests.Count(static path => path == "/keys"), 2, 1 + (clock.Elapsed.TotalSeconds / 1.9));
+        await issuers.StopAsync(Stop);
+    }
+
+    [Theory]
+    [InlineData("jwks-file")]
+    [InlineData("jwks-url")]
+    public async Task An_issuer_that_is_not_a_URL_works_with_configured_keys(string setting)
+    {
+        using var issuer = new TestIssuer();
+        var file = Path.Combine(fixture.Server.Home, "rke.json");
+        await File.WriteAllTextAsync(file, issuer.KeySet, Stop);
+        var spec = $"name=k8s,url=rke,audience=granary,{setting}={(setting == "jwks-file" ? file : $"{issuer.Url}/keys")}";
+        using var issuers = new TrustedIssuers(IssuerOptions.ParseAll(spec), NullLogger.Instance);
+        await issuers.StartAsync(Stop);
+        var claims = issuer.Claims("ann");
+        claims["iss"] = "rke";
+        await Validated(issuers, issuer.Key.Sign(claims));
+        await issuers.StopAsync(Stop);
+    }
+
+    [Theory]
+    [InlineData("bearer")]
+    [InlineData("BEARER")]
+    public async Task The_JSON_gateway_accepts_the_scheme_in_any_case(string scheme)
+    {
+        using var http = new HttpClient(new SocketsHttpHandler { UseProxy = false });
+        http.DefaultRequestHeaders.Authorization = new(scheme, Issuer.Token("ann", "devs"));
+        using var body = new StringContent("""{"key":"YXBwL2E="}""");
+        using var response = await http.PostAsync($"{fixture.Server.Address}/v3/kv/range", body, Stop);
+        Assert.Equal(HttpStatusCode.OK, response.StatusCode);
+    }
+
     [Fact]
     public async Task Cached_keys_and_other_logins_work_while_issuers_are_down()
     {
@@ -136,6 +197,10 @@ public sealed class TokenValidationTests(IssuerServer fixture)
         await fixture.BecomesInvalid(token);
         Assert.Empty(fixture.InFile.Requests);
     }
+
+    // A busy machine may not load the keys within one call.
+    private static Task Validated(TrustedIssuers issuers, string token) =>
+        Eventually.Holds("the token is accepted", async () => await issuers.Validate(token, Stop) is TokenVerdict.Accepted, Generous, Stop);
 
     private string TokenWith(string claim, JsonNode? value)
     {
