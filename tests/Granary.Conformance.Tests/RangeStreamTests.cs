@@ -38,6 +38,31 @@ public sealed class RangeStreamTests(DefaultPair pair) : ConformanceTest(pair), 
         Assert.True(limit is > 0 and <= 10 || chunks.Count > 1);
     }
 
+    [Theory]
+    [InlineData(SortTarget.Value, 0)]
+    [InlineData(SortTarget.Mod, 0)]
+    [InlineData(SortTarget.Create, 12)]
+    public async Task A_sort_target_without_an_order_sorts_as_in_a_range(SortTarget target, long limit)
+    {
+        if (!Subject.IsGranary)
+        {
+            return;
+        }
+
+        for (var i = 0; i < 25; i++)
+        {
+            await Kv.PutAsync(Put($"k{99 - i}", new string((char)('a' + i), 100_000)), cancellationToken: Cancellation);
+        }
+
+        var request = Range("k", "l", limit: limit, target: target);
+        var chunks = await Chunks(request);
+        var whole = await Kv.RangeAsync(request, cancellationToken: Cancellation);
+        Assert.True(chunks.Count > 1);
+        Assert.All(chunks.SkipLast(1), chunk => Assert.True(chunk.Header is null && !chunk.More && chunk.Count == 0));
+        Assert.Equal(whole.Kvs, chunks.SelectMany(chunk => chunk.Kvs));
+        Assert.Equal((whole.Header, whole.More, whole.Count), (chunks[^1].Header, chunks[^1].More, chunks[^1].Count));
+    }
+
     [Fact]
     public async Task An_empty_range_and_a_count_are_one_chunk()
     {

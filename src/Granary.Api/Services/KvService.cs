@@ -23,6 +23,12 @@ internal sealed class KvService(
     public async Task RangeStream(RangeRequest request, IResponseStream<RangeStreamResponse> responses, CallContext call)
     {
         EtcdException.ThrowIf(RequestChecks.CheckStream(request));
+        if (request is { SortTarget: not RangeRequest.Types.SortTarget.Key, CountOnly: false })
+        {
+            await new SortedRangeStream(budget, options).Send(await Range(request, call), responses, call.CancellationToken);
+            return;
+        }
+
         if (!request.Serializable)
         {
             await leaders.ConfirmLeadership(call.CancellationToken);

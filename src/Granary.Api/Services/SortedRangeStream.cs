@@ -1,0 +1,49 @@
+using Granary.Api.Calls;
+using Granary.Grains.KeyRanges;
+using Granary.Protos;
+
+namespace Granary.Api.Services;
+
+/// <summary>Sends the response of a Range as the chunks of a RangeStream. A result that is not in key order must be read as a whole.</summary>
+/// <remarks>etcd sorts each chunk by itself, and so repeats and skips keys from the second chunk on.</remarks>
+internal sealed class SortedRangeStream(ResponseBudget budget, ApiOptions options)
+{
+    private static readonly TimeSpan StallTimeout = TimeSpan.FromSeconds(20);
+
+    public async Task Send(RangeResponse whole, IResponseStream<RangeStreamResponse> target, CancellationToken cancellationToken)
+    {
+        var chunk = new RangeResponse();
+        var bytes = 0;
+        foreach (var keyValue in whole.Kvs)
+        {
+            if (bytes >= options.MaxRequestBytes / 2)
+            {
+                await Write(chunk, target, cancellationToken);
+                (chunk, bytes) = (new RangeResponse(), 0);
+            }
+
+            chunk.Kvs.Add(keyValue);
+            bytes += keyValue.CalculateSize();
+        }
+
+        (chunk.Header, chunk.More, chunk.Count) = (whole.Header, whole.More, whole.Count);
+        await Write(chunk, target, cancellationToken);
+    }
+
+    // The result holds a reservation, so as with a Range, a client that does not read loses its call when other responses wait.
+    private async Task Write(RangeResponse chunk, IResponseStream<RangeStreamResponse> target, CancellationToken cancellationToken)
+    {
+        using var stalled = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
+        var writing = target.Write(new RangeStreamResponse { RangeResponse = chunk }, flush: true, stalled.Token);
+        while (!writing.IsCompleted)
+        {
+            await writing.WaitAsync(StallTimeout, CancellationToken.None).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            if (!writing.IsCompleted && budget.WaitingCount > 0)
+            {
+                await stalled.CancelAsync();
+            }
+        }
+
+        await writing;
+    }
+}
