@@ -1,13 +1,15 @@
+using System.IO.Hashing;
 using Granary.Files;
 using Granary.Snapshots.Bolt;
 using Granary.Storage.Copies;
+using Granary.Storage.Replicas;
 
 namespace Granary.Snapshots;
 
 /// <summary>The statistics of a snapshot, as etcdutl reports them.</summary>
 /// <param name="Hash">CRC-32C of all buckets: the same for the same content, and etcdutl's.</param>
 /// <param name="Revision">The newest revision of a key, 0 when there is none.</param>
-/// <param name="TotalKeys">Records of all buckets.</param>
+/// <param name="TotalKeys">The keys that exist at the newest revision, as etcdutl counts them since 3.6.</param>
 /// <param name="TotalSizeBytes">Bytes of the database.</param>
 /// <param name="StorageVersion">As etcd 3.6 and later write it; empty when the file has none.</param>
 public sealed record SnapshotStatus(uint Hash, long Revision, long TotalKeys, long TotalSizeBytes, string StorageVersion)
@@ -20,7 +22,10 @@ public sealed record SnapshotStatus(uint Hash, long Revision, long TotalKeys, lo
     {
         var hash = 0u;
         var revision = 0L;
-        var keys = 0L;
+        var recordCount = 0L;
+
+        // Hashes, so that the memory does not depend on the length of the keys.
+        var liveKeys = new HashSet<UInt128>();
         var read = 0L;
         var buckets = file.Buckets();
         while (buckets.MoveNext())
@@ -38,13 +43,11 @@ public sealed record SnapshotStatus(uint Hash, long Revision, long TotalKeys, lo
                 hash = Crc32C.Continue(Crc32C.Continue(hash, records.Key), records.Value);
                 if (isKeys)
                 {
-                    revision = RevisionKey.TryRead(records.Key, out var key)
-                        ? key.Main
-                        : throw new BoltDamagedException(file.Path, records.Offset, "a record in the key bucket has a key that is not a revision");
+                    revision = Apply(file, records, liveKeys);
                 }
 
                 read += records.Key.Length + records.Value.Length;
-                if ((++keys & 0xfff) == 0)
+                if ((++recordCount & 0xfff) == 0)
                 {
                     cancellationToken.ThrowIfCancellationRequested();
                     progress?.Invoke(read);
@@ -54,6 +57,27 @@ public sealed record SnapshotStatus(uint Hash, long Revision, long TotalKeys, lo
         }
 
         progress?.Invoke(read);
-        return new SnapshotStatus(hash, revision, keys, file.SizeBytes, file.StorageVersion ?? "");
+        return new SnapshotStatus(hash, revision, liveKeys.Count, file.SizeBytes, file.StorageVersion ?? "");
+    }
+
+    // Adds or removes the key of the current record, and returns its revision.
+    private static long Apply(SnapshotFile file, BoltCursor record, HashSet<UInt128> liveKeys)
+    {
+        if (!RevisionKey.TryRead(record.Key, out var revision))
+        {
+            throw new BoltDamagedException(file.Path, record.Offset, "a record in the key bucket has a key that is not a revision");
+        }
+
+        try
+        {
+            var key = XxHash128.HashToUInt128(KeyValueWire.Read(record.Value).Key);
+            _ = revision.IsTombstone ? liveKeys.Remove(key) : liveKeys.Add(key);
+            return revision.Main;
+        }
+        catch (InvalidDataException exception)
+        {
+            var damage = $"the record of revision {revision.Main} cannot be read: {exception.Message}";
+            throw new BoltDamagedException(file.Path, record.Offset, damage);
+        }
     }
 }

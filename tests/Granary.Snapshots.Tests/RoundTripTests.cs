@@ -23,7 +23,7 @@ public sealed class RoundTripTests : SnapshotTest
         await MustBeAlike(etcd, granary, compacted, compacted, compacted + 100, last - 1);
 
         var back = await Save(granary, "back.db");
-        await MustHaveSameStatus(back);
+        await MustHaveSameStatus(back, granary);
         await using var again = await EtcdOf(back);
         await MustBeAlike(etcd, again, compacted, compacted, compacted + 100, last - 1);
         Assert.Equal(await Users(etcd), await Users(again));
@@ -46,7 +46,7 @@ public sealed class RoundTripTests : SnapshotTest
         await using var granary = await Server.Start(Product.Granary, Stop);
         var compacted = await Workload.Fill(granary, 2000, seed, Stop);
         var file = await Save(granary, "granary.db");
-        await MustHaveSameStatus(file);
+        await MustHaveSameStatus(file, granary);
         await using var etcd = await EtcdOf(file);
         await MustBeAlike(granary, etcd, compacted, compacted, compacted + 10);
         await using var again = await GranaryOf(await Save(etcd, "etcd.db"));
@@ -61,7 +61,7 @@ public sealed class RoundTripTests : SnapshotTest
     {
         await using var server = await Server.Start(product, Stop);
         var file = await Save(server, "empty.db");
-        await MustHaveSameStatus(file);
+        await MustHaveSameStatus(file, server);
         await using var etcd = await EtcdOf(file);
         await using var granary = await GranaryOf(file);
         Assert.Equal(1, (await All(etcd)).Header.Revision);
@@ -160,7 +160,7 @@ public sealed class RoundTripTests : SnapshotTest
         return shown;
     }
 
-    private static async Task MustHaveSameStatus(string file)
+    private static async Task MustHaveSameStatus(string file, Server source)
     {
         var theirs = await Tool.Etcdutl(Stop, "snapshot", "status", file, "-w", "json");
         var ours = await Tool.Granary(Stop, "snapshot", "status", file, "--json");
@@ -168,7 +168,10 @@ public sealed class RoundTripTests : SnapshotTest
         MustSucceed(ours);
         using var expected = JsonDocument.Parse(theirs.Output);
         using var actual = JsonDocument.Parse(ours.Output);
-        foreach (var figure in (string[])["hash", "revision", "totalKey", "totalSize"])
+
+        // etcdutl counts records before 3.6, and live keys since.
+        Assert.Equal((await All(source)).Count, actual.RootElement.GetProperty("totalKey").GetInt64());
+        foreach (var figure in (string[])["hash", "revision", "totalSize"])
         {
             Assert.Equal((figure, expected.RootElement.GetProperty(figure).GetInt64()), (figure, actual.RootElement.GetProperty(figure).GetInt64()));
         }
