@@ -25,8 +25,9 @@ internal static class CommandLine
     {
         args = args is ["help", .. var topic] ? [.. topic, "--help"] : args;
         var parsed = Parse(args, configureSilo);
-        var version = parsed.RootCommandResult.Command.Options.OfType<Option<bool>>().Single(static option => option.Name == VersionFlag);
-        if (parsed.GetValue(version))
+        Command[] commands = [parsed.RootCommandResult.Command, parsed.CommandResult.Command];
+        var switches = commands.SelectMany(static command => command.Options).OfType<Option<bool>>();
+        if (switches.Any(option => option.Name == VersionFlag && parsed.GetValue(option)))
         {
             PrintVersion();
             return 0;
@@ -80,6 +81,7 @@ internal static class CommandLine
         helpOption.Action = new HelpScreens((HelpAction)helpOption.Action!);
         root.Options.Remove(root.Options.OfType<VersionOption>().Single());
         root.Options.Add(new Option<bool>(VersionFlag));
+        serve.Options.Add(new Option<bool>(VersionFlag));
         return root.Parse(Arguments.Normalize(root, args), new ParserConfiguration { ResponseFileTokenReplacer = null });
     }
 

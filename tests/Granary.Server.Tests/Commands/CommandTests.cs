@@ -18,10 +18,12 @@ public sealed class CommandTests : IDisposable
 
     public void Dispose() => Directory.Delete(_directory, recursive: true);
 
-    [Fact]
-    public async Task The_first_line_of_version_names_the_compatible_etcd()
+    [Theory]
+    [InlineData("--version")]
+    [InlineData("serve --version")]
+    public async Task The_first_line_of_version_names_the_compatible_etcd(string arguments)
     {
-        var (exitCode, output) = await Run(["--version"]);
+        var (exitCode, output) = await Run(arguments.Split(' '));
         Assert.Equal(0, exitCode);
         Assert.Matches(@"^etcd Version: 3\.6\.\d+\n", output);
     }
