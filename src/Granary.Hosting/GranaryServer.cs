@@ -18,6 +18,7 @@ internal sealed partial class GranaryServer : IAsyncDisposable
     private readonly ResourceStack _resources = new();
     private readonly ServerContext _context;
     private readonly EngineModule _engine;
+    private readonly TaskCompletionSource<string> _outOfMemory = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private ServerStorage? _storage;
     private WebApplication? _app;
     private bool _hasStarted;
@@ -27,15 +28,18 @@ internal sealed partial class GranaryServer : IAsyncDisposable
     {
         _context = new ServerContext(options, _resources.Add(new Diagnostics(options)), configureSilo, isProgram);
         _engine = EngineModule.For(_context);
+        _resources.Add(new MemoryExhaustion(() => _outOfMemory.TrySetResult(MemoryExhaustion.Reason)));
     }
 
     public IServiceProvider Services => _app!.Services;
 
     /// <summary>
     /// Completes with the reason when the server can no longer write, its silo has been declared dead, a service of the application has failed,
-    /// or it must be restarted.
+    /// the process has run out of memory, or the server must be restarted.
     /// </summary>
     public Task<string> Failed { get; private set; } = null!;
+
+    public bool IsOutOfMemory => _outOfMemory.Task.IsCompleted;
 
     /// <summary>Whether the server has asked to be replaced, and its log and its engine are intact.</summary>
     public bool NeedsRestart => _context.Restart.IsRequested && _storage?.Log.Failure is null && !_engine.Failed.IsCompleted;
@@ -140,7 +144,8 @@ internal sealed partial class GranaryServer : IAsyncDisposable
     private async Task<string> WhenFailed(ServerStorage storage)
     {
         var member = _engine.FatalFailure(Services.GetRequiredService<SiloFailure>().Failed);
-        var first = Task.WhenAny(member, ServiceFailure.When(Services, _context.Diagnostics.Loggers), _context.Restart.Requested);
+        var service = ServiceFailure.When(Services, _context.Diagnostics.Loggers);
+        var first = Task.WhenAny(member, service, _outOfMemory.Task, _context.Restart.Requested);
         await Task.WhenAny(storage.Log.Failed, storage.StoreFailed, first);
         return storage.Log.Failure ?? storage.Replica.Store.Failure ?? await await first;
     }

@@ -16,9 +16,11 @@ internal static class ServerProcess
 
     /// <summary>Runs until the process is asked to stop. A server that asks for a restart is replaced within the process.</summary>
     /// <exception cref="SettingsException">The server cannot start.</exception>
-    /// <exception cref="ServerFailedException">The server can no longer write, or its silo or a service has failed.</exception>
+    /// <exception cref="ServerFailedException">The server can no longer write, has run out of memory, or its silo or a service has failed.</exception>
     public static async Task Run(ServerOptions options, CancellationToken cancellationToken, Action<ISiloBuilder>? configureSilo = null)
     {
+        // An embedding application gets the same time to stop its services as after any other failure.
+        using var outOfMemory = new OutOfMemoryExit(options.LogFormat, configureSilo is null ? TimeSpan.Zero : ExitTimeout);
         if (options.Raft.IsWitness)
         {
             await Witness.Run(options, cancellationToken);
@@ -43,6 +45,11 @@ internal static class ServerProcess
         if (ServiceFailure.In(server.Services) is { } service)
         {
             throw Failure($"exiting: {service}");
+        }
+
+        if (server.IsOutOfMemory)
+        {
+            throw Failure($"exiting: {MemoryExhaustion.Reason}");
         }
 
         if (server.NeedsRestart)

@@ -58,6 +58,9 @@ internal static partial class Libc
     [LibraryImport(Library, EntryPoint = "dup2")]
     public static partial int Duplicate(SafeFileHandle file, int target);
 
+    [LibraryImport(Library, EntryPoint = "_exit")]
+    public static partial void Exit(int code);
+
     [LibraryImport(Library, EntryPoint = "write")]
     public static unsafe partial nint Write(int file, byte* bytes, nint count);
 

@@ -34,16 +34,15 @@ public static class SystemConsole
             ? Encoding.CreateTranscodingStream(Console.OpenStandardError(), Encoding.Unicode, Encoding.UTF8)
             : Console.OpenStandardError();
 
-    /// <summary>Writes to standard error, even if no file descriptor is left to load <see cref="Console"/>.</summary>
-    public static unsafe void WriteError(string text)
+    /// <summary>Writes UTF-8 to standard error, even without a file descriptor to load <see cref="Console"/> or free memory.</summary>
+    public static unsafe void WriteError(ReadOnlySpan<byte> bytes)
     {
         if (OperatingSystem.IsWindows())
         {
-            WriteToConsole(text);
+            WriteToConsole(bytes);
             return;
         }
 
-        var bytes = Encoding.UTF8.GetBytes(text);
         fixed (byte* start = bytes)
         {
             _ = Libc.Write(Libc.StandardError, start, bytes.Length);
@@ -61,7 +60,11 @@ public static class SystemConsole
     }
 
     // A separate method, because compiling it loads the library.
-    private static void WriteToConsole(string text) => Console.Error.Write(text);
+    private static void WriteToConsole(ReadOnlySpan<byte> bytes)
+    {
+        Span<char> text = stackalloc char[bytes.Length];
+        Console.Error.Write(text[..Encoding.UTF8.GetChars(bytes, text)]);
+    }
 
     private static StreamWriter Utf8Writer(Stream stream) =>
         new(stream, new UTF8Encoding(encoderShouldEmitUTF8Identifier: false)) { AutoFlush = true, NewLine = "\n" };

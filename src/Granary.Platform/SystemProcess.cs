@@ -3,7 +3,7 @@ using System.Runtime.InteropServices;
 
 namespace Granary.Platform;
 
-/// <summary>The signals and the open files of this process.</summary>
+/// <summary>The signals, the exit and the open files of this process.</summary>
 public static class SystemProcess
 {
     /// <summary>
@@ -12,6 +12,17 @@ public static class SystemProcess
     public static IReadOnlyList<PosixSignal> StopSignals => OperatingSystem.IsWindows()
         ? [PosixSignal.SIGINT, PosixSignal.SIGTERM, PosixSignal.SIGQUIT]
         : [PosixSignal.SIGINT, PosixSignal.SIGTERM];
+
+    /// <summary>Ends the process without allocating. On Unix no exit handler runs, so none can block it.</summary>
+    public static void ExitImmediately(int exitCode)
+    {
+        if (OperatingSystem.IsWindows())
+        {
+            Environment.Exit(exitCode);
+        }
+
+        Libc.Exit(exitCode);
+    }
 
     /// <summary>Counts the open file descriptors, or the handles on Windows; 0 if that is not possible.</summary>
     public static long CountOpenFiles()

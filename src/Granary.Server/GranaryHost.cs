@@ -44,7 +44,7 @@ public sealed class GranaryHost : IAsyncDisposable
 
     /// <summary>
     /// Completes with the reason when the server can no longer write, when the other members have declared its silo dead, when its
-    /// peer address has changed, or when one of your background services has failed.
+    /// peer address has changed, when the process has run out of memory, or when one of your background services has failed.
     /// Dispose of the host and exit then, so that a supervisor can restart the process. <see cref="RunAsync"/> does this automatically.
     /// </summary>
     public Task<string> Failed => _server.Failed;

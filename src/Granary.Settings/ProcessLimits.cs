@@ -1,3 +1,4 @@
+using System.Text;
 using Granary.Platform;
 
 namespace Granary.Settings;
@@ -70,8 +71,10 @@ internal static class ProcessLimits
                 || (args[i] is "--log-format" or "-log-format" && i + 1 < args.Length && args[i + 1] == "json");
         }
 
-        // None of the messages needs escaping.
-        var line = isJson ? $"{{\"LogLevel\":\"Critical\",\"Category\":\"Granary\",\"Message\":\"{shortage}\"}}\n" : $"granary: {shortage}\n";
-        SystemConsole.WriteError(line);
+        SystemConsole.WriteError(Encoding.UTF8.GetBytes(FatalLine(shortage, isJson)));
     }
+
+    /// <summary>Formats a line of the log without a logger. The message must need no escaping.</summary>
+    public static string FatalLine(string message, bool isJson) =>
+        isJson ? $"{{\"LogLevel\":\"Critical\",\"Category\":\"Granary\",\"Message\":\"{message}\"}}\n" : $"granary: {message}\n";
 }
