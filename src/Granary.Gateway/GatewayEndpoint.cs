@@ -39,12 +39,13 @@ internal sealed class GatewayEndpoint
 
     public Task Serve(HttpContext http) => _upgrades.Invoke(http);
 
-    private Task Post(HttpContext http)
+    private async Task Post(HttpContext http)
     {
         var method = _routes.Find(http.Request.Path.Value!);
         if (method is not null && !HttpMethods.IsPost(http.Request.Method))
         {
-            return GatewayErrors.Write(http.Response, StatusCode.Unimplemented, "Method Not Allowed");
+            await GatewayErrors.Write(http.Response, StatusCode.Unimplemented, "Method Not Allowed");
+            return;
         }
 
         if (method is { Descriptor.IsClientStreaming: false })
@@ -52,7 +53,9 @@ internal sealed class GatewayEndpoint
             LimitBodyTime(http);
         }
 
-        return Call(new JsonExchange(http, http.Request.BodyReader, new HttpResponder(http), Token: null, http.RequestAborted));
+        var responder = new HttpResponder(http);
+        await Call(new JsonExchange(http, http.Request.BodyReader, responder, Token: null, http.RequestAborted));
+        await responder.Complete();
     }
 
     private Task Call(JsonExchange exchange) => _routes.Find(exchange.Http.Request.Path.Value!) is { } method

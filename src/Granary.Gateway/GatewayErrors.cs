@@ -13,22 +13,21 @@ internal static class GatewayErrors
     /// <summary>Responds with the HTTP status for a gRPC code, and a body that describes the error.</summary>
     public static Task Write(HttpResponse response, StatusCode code, string text)
     {
-        Prepare(response, code, text);
+        SetHeaders(response, code, text);
         var body = Body(code, text);
         response.ContentLength = body.Length;
         return response.Body.WriteAsync(body, 0, body.Length);
     }
 
-    /// <summary>Ends a response stream with an error line, which is the whole response if nothing was sent before.</summary>
-    public static Task WriteLast(HttpResponse response, StatusCode code, string text)
+    /// <summary>Sets the status and the headers of a response that starts with an error.</summary>
+    public static void SetHeaders(HttpResponse response, StatusCode code, string text)
     {
-        if (!response.HasStarted)
+        response.StatusCode = HttpStatusOf.Code(code);
+        response.ContentType = JsonType;
+        if (code == StatusCode.Unauthenticated)
         {
-            Prepare(response, code, text);
+            response.Headers.WWWAuthenticate = text;
         }
-
-        var line = LastLine(code, text);
-        return response.Body.WriteAsync(line, 0, line.Length);
     }
 
     /// <summary>The error of a unary call.</summary>
@@ -56,16 +55,6 @@ internal static class GatewayErrors
             writer.WriteString("http_status", Microsoft.AspNetCore.WebUtilities.ReasonPhrases.GetReasonPhrase(status));
             writer.WriteEndObject();
         });
-    }
-
-    private static void Prepare(HttpResponse response, StatusCode code, string text)
-    {
-        response.StatusCode = HttpStatusOf.Code(code);
-        response.ContentType = JsonType;
-        if (code == StatusCode.Unauthenticated)
-        {
-            response.Headers.WWWAuthenticate = text;
-        }
     }
 
     private static byte[] Json(Action<Utf8JsonWriter> members)

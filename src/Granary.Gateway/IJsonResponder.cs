@@ -1,3 +1,4 @@
+using Google.Protobuf;
 using Grpc.Core;
 
 namespace Granary.Gateway;
@@ -9,7 +10,7 @@ internal interface IJsonResponder
     Task Write(ReadOnlyMemory<byte> json);
 
     /// <summary>Sends one response of a stream immediately.</summary>
-    Task WriteResult(ReadOnlyMemory<byte> json, CancellationToken cancellationToken);
+    Task WriteResult(IMessage response, CancellationToken cancellationToken);
 
     /// <summary>Ends the call with an error, which has a different form in a stream.</summary>
     Task WriteError(StatusCode code, string text, bool isInStream);

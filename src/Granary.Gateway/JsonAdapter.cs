@@ -40,7 +40,7 @@ internal sealed class JsonAdapter(JsonExchange exchange, RpcMethod method, Reque
     {
         try
         {
-            await exchange.Responder.WriteResult(JsonMessageWriter.Write(response, isInStream: true), cancellationToken);
+            await exchange.Responder.WriteResult(response, cancellationToken);
         }
         catch (Exception exception) when (exception is IOException or WebSocketException)
         {

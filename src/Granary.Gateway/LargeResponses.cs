@@ -33,7 +33,7 @@ internal static class LargeResponses
     public static async Task Write(IEnumerable<ReadOnlyMemory<byte>> parts, PipeWriter writer, HttpContext http, TimeProvider time)
     {
         var (flushBytes, unflushedBytes) = (MinFlushBytes, 0);
-        foreach (var chunk in parts.SelectMany(ChunksOf))
+        foreach (var chunk in parts.SelectMany(static part => PacedWriter.ChunksOf(part, ChunkBytes)))
         {
             // Without a size hint, Kestrel would split the body into blocks of 4 KiB.
             chunk.CopyTo(writer.GetMemory(chunk.Length));
@@ -57,14 +57,6 @@ internal static class LargeResponses
         if (unflushedBytes > 0)
         {
             await Flush(writer, http);
-        }
-    }
-
-    private static IEnumerable<ReadOnlyMemory<byte>> ChunksOf(ReadOnlyMemory<byte> part)
-    {
-        for (var at = 0; at < part.Length; at += ChunkBytes)
-        {
-            yield return part.Slice(at, Math.Min(ChunkBytes, part.Length - at));
         }
     }
 

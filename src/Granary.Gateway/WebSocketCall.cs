@@ -12,8 +12,8 @@ internal static class WebSocketCall
 {
     private const string Bearer = "Bearer";
 
-    // How long the client has to complete the close handshake. Disconnecting sooner would discard data that is still in transit.
-    private static readonly TimeSpan ClosingTime = TimeSpan.FromSeconds(5);
+    /// <summary>How long the client has to complete the close handshake. Disconnecting sooner would discard data in transit.</summary>
+    public static readonly TimeSpan ClosingTime = TimeSpan.FromSeconds(5);
 
     /// <summary>Accepts the upgrade, serves the call over the socket, and closes it.</summary>
     public static async Task Run(HttpContext http, Func<JsonExchange, Task> serve)

@@ -1,4 +1,6 @@
+using System.Buffers;
 using System.Net.WebSockets;
+using Google.Protobuf;
 using Grpc.Core;
 
 namespace Granary.Gateway;
@@ -13,8 +15,35 @@ internal sealed class WebSocketResponder(WebSocket socket, CancellationToken clo
         closed.IsCancellationRequested ? Task.FromCanceled(closed) : socket.SendAsync(json, WebSocketMessageType.Text, endOfMessage: true, aborted).AsTask();
 
     // Canceling the send itself would abort the socket, and the client would not receive the reason.
-    public Task WriteResult(ReadOnlyMemory<byte> json, CancellationToken cancellationToken) =>
-        Write((byte[])[.. "{\"result\":"u8, .. json.Span, (byte)'}']).WaitAsync(cancellationToken);
+    public Task WriteResult(IMessage response, CancellationToken cancellationToken) => JsonResult.IsSmall(response)
+        ? Write(JsonResult.Of(response)).WaitAsync(cancellationToken)
+        : WriteInFrames(response, cancellationToken);
 
     public Task WriteError(StatusCode code, string text, bool isInStream) => Write(isInStream ? GatewayErrors.LastLine(code, text) : GatewayErrors.Body(code, text));
+
+    // No other message can be sent before the last frame, so a canceled message is either completed in time or aborts the socket.
+    private async Task WriteInFrames(IMessage response, CancellationToken cancellationToken)
+    {
+        closed.ThrowIfCancellationRequested();
+        cancellationToken.ThrowIfCancellationRequested();
+        using var timeout = CancellationTokenSource.CreateLinkedTokenSource(aborted);
+        using var canceling = cancellationToken.Register(() => timeout.CancelAfter(WebSocketCall.ClosingTime));
+        var frame = new ArrayBufferWriter<byte>();
+        try
+        {
+            await JsonResult.Write(new PacedWriter(frame, PacedWriter.ChunkBytes, () => Send(isLast: false)), response);
+            await Send(isLast: true);
+        }
+        catch
+        {
+            socket.Abort();
+            throw;
+        }
+
+        async ValueTask Send(bool isLast)
+        {
+            await socket.SendAsync(frame.WrittenMemory, WebSocketMessageType.Text, isLast, timeout.Token);
+            frame.ResetWrittenCount();
+        }
+    }
 }

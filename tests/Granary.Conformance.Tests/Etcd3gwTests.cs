@@ -65,6 +65,32 @@ public sealed class Etcd3gwTests(DefaultPair pair) : ConformanceTest(pair), ICla
             told('error', type(error).__name__)
         """;
 
+    // The client parses each HTTP chunk as one message, and silently stops at the first that it cannot parse.
+    private const string BusyWatch = """
+        import queue, sys, threading
+        from etcd3gw.client import Etcd3Client
+        from etcd3gw.watch import Watcher
+
+        host, port = sys.argv[1].split(':')
+        def connect():
+            return Etcd3Client(host=host, port=int(port), timeout=60, api_path='/v3/')
+
+        def write(sizes):
+            client = connect()
+            for size in sizes:
+                client.put('busy', 'x' * size)
+
+        events = queue.Queue()
+        revision = int(connect().status()['header']['revision'])
+        watcher = Watcher(connect(), 'busy', events.put, start_revision=revision + 1)
+        try:
+            for sizes in ([5000, 100000, 1000000], [100] * 50, [200] * 50, [300] * 50):
+                threading.Thread(target=write, args=(sizes,)).start()
+            print(sum(len(events.get(timeout=30)['kv']['value']) for _ in range(153)))
+        finally:
+            watcher.stop()
+        """;
+
     private static readonly TimeSpan Deadline = TimeSpan.FromSeconds(60);
 
     [Fact]
@@ -72,6 +98,13 @@ public sealed class Etcd3gwTests(DefaultPair pair) : ConformanceTest(pair), ICla
     {
         var python = await Repository.Tool("get-etcd3gw", Cancellation);
         Assert.Equal(await Run(python, Pair.Etcd, Session), await Run(python, Pair.Subject, Session));
+    }
+
+    [Fact]
+    public async Task A_watch_gets_large_values_and_all_events_of_concurrent_writers()
+    {
+        var python = await Repository.Tool("get-etcd3gw", Cancellation);
+        Assert.Equal("1135000", (await Run(python, Pair.Subject, BusyWatch)).Trim());
     }
 
     internal static async Task<string> Run(string python, Server server, string session)

@@ -56,7 +56,8 @@ internal static class JsonMessageWriter
         writer.WriteEndObject();
     }
 
-    private static bool IsSet(FieldDescriptor field, IMessage message, object value) =>
+    /// <summary>Whether a field with this value is written.</summary>
+    public static bool IsSet(FieldDescriptor field, IMessage message, object value) =>
         field.HasPresence ? field.Accessor.HasValue(message) : value switch
         {
             ICollection list => list.Count > 0,
@@ -72,7 +73,8 @@ internal static class JsonMessageWriter
             _ => throw Unexpected(field),
         };
 
-    private static void WriteValue(Utf8JsonWriter writer, FieldDescriptor field, object value, bool isInStream)
+    /// <summary>Writes the value of a field, or one item of a repeated field.</summary>
+    public static void WriteValue(Utf8JsonWriter writer, FieldDescriptor field, object value, bool isInStream)
     {
         switch (value)
         {

@@ -17,8 +17,6 @@ namespace Granary.Gateway.PlainKeys;
 /// </remarks>
 internal sealed class EventStream(HttpContext http, WatchCreateRequest create, Replica replica) : IRequestStream<IMessage>, IResponseStream<IMessage>
 {
-    private const int EventsPerFlush = 256;
-
     // Proxies close idle connections, often after a minute. The response also advances the event ID, so that a compaction does not overtake an idle client.
     private static readonly TimeSpan ProgressInterval = TimeSpan.FromSeconds(15);
 
@@ -43,7 +41,7 @@ internal sealed class EventStream(HttpContext http, WatchCreateRequest create, R
         return _isCreated = true;
     }
 
-    public async Task Write(IMessage response, bool flush, CancellationToken cancellationToken)
+    public Task Write(IMessage response, bool flush, CancellationToken cancellationToken)
     {
         var watched = (WatchResponse)response;
         EtcdException.ThrowIf(ErrorOf(watched));
@@ -53,25 +51,25 @@ internal sealed class EventStream(HttpContext http, WatchCreateRequest create, R
             http.Response.Headers["X-Accel-Buffering"] = "no";
         }
 
+        return StreamedBody.Write(http, target => WriteEvents(target, watched), cancellationToken);
+    }
+
+    private async ValueTask WriteEvents(PacedWriter target, WatchResponse watched)
+    {
         var events = watched.Events;
         if (events.Count == 0)
         {
-            WriteId(watched.Created && create.StartRevision > 0 ? create.StartRevision - 1 : Math.Max(watched.Header.Revision, create.StartRevision - 1));
+            var beforeStart = create.StartRevision - 1;
+            WriteId(target, watched.Created && create.StartRevision > 0 ? beforeStart : Math.Max(watched.Header.Revision, beforeStart));
         }
 
         for (var i = 0; i < events.Count; i++)
         {
             var keyValue = events[i].Kv;
-            http.Response.BodyWriter.Write(events[i].Type == Event.Types.EventType.Put ? "event: put\ndata: "u8 : "event: delete\ndata: "u8);
-            http.Response.BodyWriter.Write(KeyResponses.Json(writer => KeyResponses.WriteKeyValue(writer, keyValue)).Span);
-            WriteId(i + 1 == events.Count || events[i + 1].Kv.ModRevision != keyValue.ModRevision ? keyValue.ModRevision : null);
-            if ((i + 1) % EventsPerFlush == 0)
-            {
-                await Flush(cancellationToken);
-            }
+            target.Write(events[i].Type == Event.Types.EventType.Put ? "event: put\ndata: "u8 : "event: delete\ndata: "u8);
+            await KeyResponses.WriteLine(target, keyValue);
+            WriteId(target, i + 1 == events.Count || events[i + 1].Kv.ModRevision != keyValue.ModRevision ? keyValue.ModRevision : null);
         }
-
-        await Flush(cancellationToken);
     }
 
     // A compacted start is detected before the stream begins: a browser would reconnect for ever after a status of 200.
@@ -80,17 +78,6 @@ internal sealed class EventStream(HttpContext http, WatchCreateRequest create, R
         : response.Canceled ? Array.Find(Refusals, error => WatchAccess.Reason(error) == response.CancelReason) ?? new EtcdError(StatusCode.Aborted, response.CancelReason)
         : null;
 
-    private void WriteId(long? revision) => Encoding.ASCII.GetBytes(revision is null ? "\n" : FormattableString.Invariant($"id: {revision}\n\n"), http.Response.BodyWriter);
-
-    private async Task Flush(CancellationToken cancellationToken)
-    {
-        try
-        {
-            await http.Response.BodyWriter.FlushAsync(cancellationToken);
-        }
-        catch (IOException exception)
-        {
-            throw new CallerDisconnectedException(exception);
-        }
-    }
+    private static void WriteId(PacedWriter target, long? revision) =>
+        Encoding.ASCII.GetBytes(revision is null ? "\n" : FormattableString.Invariant($"id: {revision}\n\n"), target);
 }

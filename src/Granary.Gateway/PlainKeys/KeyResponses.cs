@@ -16,6 +16,8 @@ internal static class KeyResponses
     public const string RevisionHeader = "Granary-Revision";
     public const string ContentTagHeader = "Granary-Content-Tag";
 
+    private static readonly JsonWriterOptions JsonOptions = new() { Encoder = JavaScriptEncoder.UnsafeRelaxedJsonEscaping };
+
     /// <summary>Sets the headers that keep a browser from running a stored value, and a cache from serving an outdated one.</summary>
     public static void Protect(HttpResponse response)
     {
@@ -56,7 +58,7 @@ internal static class KeyResponses
     public static ReadOnlyMemory<byte> Json(Action<Utf8JsonWriter> write)
     {
         var buffer = new ArrayBufferWriter<byte>();
-        using (var writer = new Utf8JsonWriter(buffer, new JsonWriterOptions { Encoder = JavaScriptEncoder.UnsafeRelaxedJsonEscaping }))
+        using (var writer = new Utf8JsonWriter(buffer, JsonOptions))
         {
             write(writer);
         }
@@ -73,6 +75,33 @@ internal static class KeyResponses
         if (keyValue.Version > 0)
         {
             WriteBytes(writer, "value", keyValue.Value);
+        }
+
+        WriteEnd(writer, keyValue);
+    }
+
+    /// <summary>Writes the object of <see cref="WriteKeyValue"/> in chunks, and a line break.</summary>
+    public static async ValueTask WriteLine(PacedWriter target, KeyValue keyValue)
+    {
+        using (var writer = new Utf8JsonWriter(target, JsonOptions))
+        {
+            writer.WriteStartObject();
+            await writer.WriteInChunks(target, keyValue.Key.Memory, asBase64: !WriteName(writer, "key", keyValue.Key));
+            if (keyValue.Version > 0)
+            {
+                await writer.WriteInChunks(target, keyValue.Value.Memory, asBase64: !WriteName(writer, "value", keyValue.Value));
+            }
+
+            WriteEnd(writer, keyValue);
+        }
+
+        target.Write("\n"u8);
+    }
+
+    private static void WriteEnd(Utf8JsonWriter writer, KeyValue keyValue)
+    {
+        if (keyValue.Version > 0)
+        {
             writer.WriteNumber("version", keyValue.Version);
             writer.WriteNumber("create_revision", keyValue.CreateRevision);
         }
@@ -83,14 +112,22 @@ internal static class KeyResponses
 
     private static void WriteBytes(Utf8JsonWriter writer, string name, ByteString bytes)
     {
-        if (Utf8.IsValid(bytes.Span))
+        if (WriteName(writer, name, bytes))
         {
-            writer.WriteString(name, bytes.Span);
+            writer.WriteStringValue(bytes.Span);
         }
         else
         {
-            writer.WriteBase64String($"{name}_base64", bytes.Span);
+            writer.WriteBase64StringValue(bytes.Span);
         }
+    }
+
+    // Returns whether the bytes are text. The name of other bytes says that they are in base64.
+    private static bool WriteName(Utf8JsonWriter writer, string name, ByteString bytes)
+    {
+        var isText = Utf8.IsValid(bytes.Span);
+        writer.WritePropertyName(isText ? name : $"{name}_base64");
+        return isText;
     }
 
     private static int StatusOf(EtcdError error) =>

@@ -21,13 +21,13 @@ internal sealed class GrpcAdapter(RpcMethods methods, RequestPipeline pipeline) 
             else if (method.ServerStream is not null)
             {
                 context.AddServerStreamingMethod(Describe(method, MethodType.ServerStreaming), [], async (_, request, responses, library) =>
-                    await ThrowIfFailed(await pipeline.ServerStream(method, request, new GrpcStreams(null, responses, library.CancellationToken), Begin(method, library)), library));
+                    await ThrowIfFailed(await pipeline.ServerStream(method, request, new GrpcStreams(null, responses, library), Begin(method, library)), library));
             }
             else
             {
                 context.AddDuplexStreamingMethod(Describe(method, MethodType.DuplexStreaming), [], async (_, requests, responses, library) =>
                 {
-                    var streams = new GrpcStreams(requests, responses, library.CancellationToken);
+                    var streams = new GrpcStreams(requests, responses, library);
                     await ThrowIfFailed(await pipeline.Duplex(method, streams, streams, Begin(method, library)), library);
                 });
             }

@@ -18,8 +18,7 @@ internal static class GrpcFrames
         var size = message.CalculateSize();
         var isSmall = size <= MaxChunkBytes;
         var chunk = target.GetSpan(HeaderBytes + (isSmall ? size : 0));
-        chunk[0] = 0;
-        BinaryPrimitives.WriteInt32BigEndian(chunk[1..], size);
+        WriteHeader(chunk, size);
         if (isSmall)
         {
             message.WriteTo(chunk.Slice(HeaderBytes, size));
@@ -30,6 +29,13 @@ internal static class GrpcFrames
             target.Advance(HeaderBytes);
             message.WriteTo(target);
         }
+    }
+
+    /// <summary>Writes the header of a message that is not compressed.</summary>
+    public static void WriteHeader(Span<byte> target, int size)
+    {
+        target[0] = 0;
+        BinaryPrimitives.WriteInt32BigEndian(target[1..], size);
     }
 
     /// <summary>Reads the header of the first message in a buffer; false if it is incomplete.</summary>

@@ -1,6 +1,7 @@
 using System.Diagnostics.CodeAnalysis;
 using Google.Protobuf;
 using Granary.Api.Calls;
+using Granary.Gateway;
 using Grpc.Core;
 
 namespace Granary.Hosting.GrpcTransport;
@@ -8,16 +9,16 @@ namespace Granary.Hosting.GrpcTransport;
 /// <summary>Presents the gRPC library's streams of one call to the pipeline, and translates the library's exceptions.</summary>
 /// <param name="requests">The requests; null if the method takes only one.</param>
 /// <param name="responses">The responses.</param>
-/// <param name="callEnded">The call's cancellation token.</param>
+/// <param name="call">The call.</param>
 [SuppressMessage("Design", "CA1001", Justification = "The source has a timer only once the call is ending, and that timer is short.")]
-internal sealed class GrpcStreams(IAsyncStreamReader<IMessage>? requests, IServerStreamWriter<IMessage> responses, CancellationToken callEnded)
+internal sealed class GrpcStreams(IAsyncStreamReader<IMessage>? requests, IServerStreamWriter<IMessage> responses, ServerCallContext call)
     : IRequestStream<IMessage>, IResponseStream<IMessage>
 {
+    // The library copies a whole message into the stream's buffer, so it gets none that is larger. A snapshot's usual message fits.
+    private const int MaxCopiedBytes = 80 << 10;
+
     private static readonly WriteOptions Flushed = new();
     private static readonly WriteOptions Unflushed = new(WriteFlags.BufferHint);
-
-    // How long a canceled write may still wait for the client.
-    private static readonly TimeSpan WriteGracePeriod = TimeSpan.FromSeconds(2);
 
     // The library resets the stream when a write is canceled, and the client then misses the status.
     private readonly CancellationTokenSource _reset = new();
@@ -49,6 +50,12 @@ internal sealed class GrpcStreams(IAsyncStreamReader<IMessage>? requests, IServe
         try
         {
             cancellationToken.ThrowIfCancellationRequested();
+            if (response.CalculateSize() > MaxCopiedBytes)
+            {
+                await WritePaced(response, cancellationToken);
+                return;
+            }
+
             responses.WriteOptions = flush ? Flushed : Unflushed;
             var write = responses.WriteAsync(response, _reset.Token);
             using var registration = write.IsCompleted ? default : cancellationToken.UnsafeRegister(ResetSoon, _reset);
@@ -60,8 +67,12 @@ internal sealed class GrpcStreams(IAsyncStreamReader<IMessage>? requests, IServe
         }
     }
 
-    private static void ResetSoon(object? reset) => ((CancellationTokenSource)reset!).CancelAfter(WriteGracePeriod);
+    private static void ResetSoon(object? reset) => ((CancellationTokenSource)reset!).CancelAfter(StreamedBody.GracePeriod);
+
+    private Task WritePaced(IMessage response, CancellationToken cancellationToken) =>
+        StreamedBody.Write(call.GetHttpContext(), target => PacedMessages.Write(target, response), cancellationToken);
 
     // The library throws different exceptions depending on when it notices.
-    private bool IsDisconnection(Exception exception) => exception is IOException || (exception is InvalidOperationException && callEnded.IsCancellationRequested);
+    private bool IsDisconnection(Exception exception) => exception is IOException
+        || (exception is InvalidOperationException && (call.CancellationToken.IsCancellationRequested || call.Deadline <= DateTime.UtcNow));
 }

@@ -1,0 +1,62 @@
+using System.Buffers;
+
+namespace Granary.Gateway;
+
+/// <summary>
+/// The target of an encoder that writes a message of a stream in chunks, and waits for the client between them. The encoded message never
+/// exists as a whole, so the watchers of a large value share its one copy, however many they are and however slowly they read.
+/// </summary>
+/// <param name="target">Receives the bytes.</param>
+/// <param name="sendBytes">The number of unsent bytes from which <see cref="SendIfFull"/> sends.</param>
+/// <param name="send">Sends what the target holds, and waits while the client is not reading.</param>
+internal sealed class PacedWriter(IBufferWriter<byte> target, int sendBytes, Func<ValueTask> send) : IBufferWriter<byte>
+{
+    /// <summary>How many bytes of a message an encoder may encode between two calls of <see cref="SendIfFull"/>.</summary>
+    public const int ChunkBytes = 16 << 10;
+
+    private long _writtenBytes;
+    private long _sentBytes;
+
+    /// <summary>Returns the length of an encoding without keeping it.</summary>
+    public static async ValueTask<long> Measure(Func<PacedWriter, ValueTask> encode)
+    {
+        var scratch = new ArrayBufferWriter<byte>();
+        var writer = new PacedWriter(scratch, sendBytes: 0, () =>
+        {
+            scratch.ResetWrittenCount();
+            return default;
+        });
+        await encode(writer);
+        return writer._writtenBytes;
+    }
+
+    public static IEnumerable<ReadOnlyMemory<byte>> ChunksOf(ReadOnlyMemory<byte> bytes, int chunkBytes = ChunkBytes)
+    {
+        for (var at = 0; at < bytes.Length; at += chunkBytes)
+        {
+            yield return bytes.Slice(at, Math.Min(chunkBytes, bytes.Length - at));
+        }
+    }
+
+    public Memory<byte> GetMemory(int sizeHint = 0) => target.GetMemory(sizeHint);
+
+    public Span<byte> GetSpan(int sizeHint = 0) => target.GetSpan(sizeHint);
+
+    public void Advance(int count)
+    {
+        _writtenBytes += count;
+        target.Advance(count);
+    }
+
+    /// <summary>Sends the unsent bytes if there are enough. Memory that was obtained before this call must not be used after it.</summary>
+    public ValueTask SendIfFull()
+    {
+        if (_writtenBytes - _sentBytes < sendBytes)
+        {
+            return default;
+        }
+
+        _sentBytes = _writtenBytes;
+        return send();
+    }
+}

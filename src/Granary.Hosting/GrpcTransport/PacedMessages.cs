@@ -1,0 +1,119 @@
+using System.Collections;
+using Google.Protobuf;
+using Google.Protobuf.Reflection;
+using Granary.Gateway;
+
+namespace Granary.Hosting.GrpcTransport;
+
+/// <summary>Encodes a large gRPC message in chunks, to the same bytes as its generated code, which can only encode it as a whole.</summary>
+/// <remarks>Unknown fields are not written. The responses of streams have none, because the server builds them.</remarks>
+internal static class PacedMessages
+{
+    // A tag and a length.
+    private const int MaxPrefixBytes = 10;
+
+    /// <summary>Writes a message with its frame header.</summary>
+    public static ValueTask Write(PacedWriter target, IMessage message)
+    {
+        GrpcFrames.WriteHeader(target.GetSpan(GrpcFrames.HeaderBytes), message.CalculateSize());
+        target.Advance(GrpcFrames.HeaderBytes);
+        return WriteFields(target, message);
+    }
+
+    private static async ValueTask WriteFields(PacedWriter target, IMessage message)
+    {
+        foreach (var field in message.Descriptor.Fields.InFieldNumberOrder())
+        {
+            if (field.HasPresence && !field.Accessor.HasValue(message))
+            {
+                continue;
+            }
+
+            var value = field.Accessor.GetValue(message);
+            if (field.FieldType is not (FieldType.Message or FieldType.Bytes))
+            {
+                WriteScalars(target, field, value);
+            }
+            else if (field.IsRepeated)
+            {
+                foreach (var item in (IEnumerable)value)
+                {
+                    await WriteDelimited(target, field, item);
+                }
+            }
+            else if (field.HasPresence || value is ByteString { IsEmpty: false })
+            {
+                await WriteDelimited(target, field, value);
+            }
+        }
+    }
+
+    // A message that has only this field encodes to exactly the field.
+    private static void WriteScalars(PacedWriter target, FieldDescriptor field, object value)
+    {
+        var alone = field.ContainingType.Parser.ParseFrom(ReadOnlySpan<byte>.Empty);
+        if (field.IsRepeated)
+        {
+            var items = (IList)field.Accessor.GetValue(alone);
+            foreach (var item in (IEnumerable)value)
+            {
+                items.Add(item);
+            }
+        }
+        else
+        {
+            field.Accessor.SetValue(alone, value);
+        }
+
+        alone.WriteTo(target);
+    }
+
+    private static async ValueTask WriteDelimited(PacedWriter target, FieldDescriptor field, object value)
+    {
+        if (value is ByteString bytes)
+        {
+            WritePrefix(target, field, bytes.Length);
+            foreach (var chunk in PacedWriter.ChunksOf(bytes.Memory))
+            {
+                // Without a size hint, Kestrel would split the chunk into blocks of 4 KiB.
+                chunk.CopyTo(target.GetMemory(chunk.Length));
+                target.Advance(chunk.Length);
+                await target.SendIfFull();
+            }
+
+            return;
+        }
+
+        var message = (IMessage)value;
+        var size = message.CalculateSize();
+        WritePrefix(target, field, size);
+        if (size > PacedWriter.ChunkBytes)
+        {
+            await WriteFields(target, message);
+        }
+        else
+        {
+            message.WriteTo(target);
+            await target.SendIfFull();
+        }
+    }
+
+    private static void WritePrefix(PacedWriter target, FieldDescriptor field, int length)
+    {
+        var prefix = target.GetSpan(MaxPrefixBytes);
+        var tagBytes = WriteVarint(prefix, WireFormat.MakeTag(field.FieldNumber, WireFormat.WireType.LengthDelimited));
+        target.Advance(tagBytes + WriteVarint(prefix[tagBytes..], (uint)length));
+    }
+
+    private static int WriteVarint(Span<byte> target, uint value)
+    {
+        var count = 0;
+        for (; value >= 0x80; value >>= 7)
+        {
+            target[count++] = (byte)(value | 0x80);
+        }
+
+        target[count] = (byte)value;
+        return count + 1;
+    }
+}
