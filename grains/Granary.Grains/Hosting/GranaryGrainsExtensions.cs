@@ -44,7 +44,7 @@ public static class GranaryGrainsExtensions
         services.AddHostedService<RangeBalancer>();
         services.AddSingleton<RequestSamples>().AddSingleton<MemberLoads>().AddHostedService<UsageScans>();
         services.AddGranarySerialization();
-        services.AddSingleton<WatchStreams>();
+        services.AddSingleton(new WatchBudget(options.ResponseMemoryBytes / 2)).AddSingleton<WatchStreams>();
         silo.AddGranaryStreams();
         services.AddHostedService<LeaseStart>();
         services.AddSingleton<ForwardedCalls>();

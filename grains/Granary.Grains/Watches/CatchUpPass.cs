@@ -123,11 +123,6 @@ internal sealed class CatchUpPass(int maxChanges)
                         continue;
                     }
 
-                    if (full is null && bare is null)
-                    {
-                        bytes += EventSize.OfReply;
-                    }
-
                     Event @event;
                     if (part.Watcher.PrevKv)
                     {
@@ -138,11 +133,12 @@ internal sealed class CatchUpPass(int maxChanges)
                         @event = bare ??= full is null ? view.ReadEvent(change, withPrevious: false, readable) : BareEvent.Of(full);
                     }
 
-                    bytes += EventSize.Of(@event) / group.Count;
                     isFull |= part.Add(@event, change.Revision) == MaxRevisionsOfResponse;
                 }
             }
 
+            // The watchers share the event, so it counts once, whether one of them wants it or all.
+            bytes += (full ?? bare) is { } read ? EventSize.OfReply + EventSize.Of(read) : 0;
             matches.Clear();
             position = EventPosition.Behind(change);
         }

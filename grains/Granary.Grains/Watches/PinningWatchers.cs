@@ -4,7 +4,8 @@ namespace Granary.Grains.Watches;
 /// <summary>The watchers whose pending catch-up pins history. Not thread-safe.</summary>
 /// <remarks>
 /// A watcher whose next revision has been compacted is canceled. The exception is a watcher that lags through no fault of its client: the
-/// commit stream had a gap, a commit was too large to carry its events, or another watcher's fragments blocked the send buffer.
+/// commit stream had a gap, a commit was too large to carry its events, another watcher's fragments blocked the send buffer, or other
+/// streams held the budget.
 /// <see cref="Storage.Replicas.HistoryPin"/> keeps the history of such watchers for as long as they make progress.
 /// </remarks>
 internal sealed class PinningWatchers

@@ -187,6 +187,11 @@ internal sealed partial class WatchHubGrain(
     {
         CheckStream();
         CheckLeader();
+        if (streams.CheckBudget() is > 0 and var evicted)
+        {
+            Log.Evicted(logger, evicted);
+        }
+
         return Task.CompletedTask;
     }
 
@@ -226,5 +231,8 @@ internal sealed partial class WatchHubGrain(
 
         [LoggerMessage(2, LogLevel.Error, "Could not catch up lagging watchers; retrying.")]
         public static partial void PassFailed(ILogger logger, Exception exception);
+
+        [LoggerMessage(4, LogLevel.Warning, "Closed {Count} watch streams whose clients do not read, because others wait for memory.")]
+        public static partial void Evicted(ILogger logger, int count);
     }
 }

@@ -5,7 +5,7 @@ namespace Granary.Grains.Watches;
 /// <summary>
 /// This silo's open watch streams by number. The hub, which is called through messages, uses it to find their send buffers.
 /// </summary>
-public sealed class WatchStreams(WatchMetrics metrics)
+public sealed class WatchStreams(WatchMetrics metrics, WatchBudget budget)
 {
     private readonly ConcurrentDictionary<long, WatchSendBuffer> _sendBuffers = new();
     private long _last;
@@ -30,10 +30,18 @@ public sealed class WatchStreams(WatchMetrics metrics)
 
     public void Close(long stream)
     {
-        if (_sendBuffers.TryRemove(stream, out _))
+        if (_sendBuffers.TryRemove(stream, out var sendBuffer))
         {
+            sendBuffer.Close();
             metrics.Streams.Add(-1);
         }
+    }
+
+    /// <summary>Frees memory for the streams that wait for it, and returns the number of streams that were evicted for that.</summary>
+    internal int CheckBudget()
+    {
+        budget.GrantToWaiters();
+        return budget.Bytes == 0 ? 0 : _sendBuffers.Count(static stream => stream.Value.CheckProgress());
     }
 
     internal void RecordDelivered(long revision) => Volatile.Write(ref _delivered, revision);

@@ -91,9 +91,10 @@ internal sealed class WatcherStates
     private void FallBehind(Watcher watcher, long next)
     {
         watcher.Position = new EventPosition(next);
-        if (watcher.Stream.SendBuffer.IsInFragmentsOfOther(watcher.Id))
+        var sendBuffer = watcher.Stream.SendBuffer;
+        if (sendBuffer.IsInFragmentsOfOther(watcher.Id) || sendBuffer.AwaitsGrant)
         {
-            // Another watcher's fragments block the buffer; the client itself may not be slow.
+            // Another watcher's fragments block the buffer, or other streams hold the budget; the client itself may not be slow.
             _pins.Add(watcher);
         }
 

@@ -11,25 +11,24 @@ internal sealed class OwnWatch(Watches watches, long stream, WatchSendBuffer sen
     {
         while (true)
         {
-            while (sendBuffer.TryTake(out var outgoing, out _, out var hasSpaceAgain))
+            var isTaken = sendBuffer.TryTake(out var outgoing, out _, out var hasSpaceAgain);
+            if (hasSpaceAgain)
             {
-                if (hasSpaceAgain)
-                {
-                    await watches.Hub.Resume(stream);
-                }
-
-                if (outgoing.Response.Canceled)
-                {
-                    return null;
-                }
-
-                if (outgoing.Response.Events.Count > 0)
-                {
-                    return outgoing.Response;
-                }
+                await watches.Hub.Resume(stream);
             }
 
-            await sendBuffer.WaitToTake(cancellationToken);
+            if (!isTaken)
+            {
+                await sendBuffer.WaitToTake(cancellationToken);
+            }
+            else if (outgoing.Response.Canceled)
+            {
+                return null;
+            }
+            else if (outgoing.Response.Events.Count > 0)
+            {
+                return outgoing.Response;
+            }
         }
     }
 

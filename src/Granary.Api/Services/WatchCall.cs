@@ -31,12 +31,12 @@ internal sealed class WatchCall(
         try
         {
             // A client that has closed its request stream continues to watch.
-            if (await Task.WhenAny(receiving, sending) == receiving)
+            if (await Task.WhenAny(receiving, sending, sendBuffer.Evicted) == receiving)
             {
                 await receiving;
             }
 
-            await sending;
+            await await Task.WhenAny(sending, sendBuffer.Evicted);
         }
         finally
         {
@@ -99,7 +99,8 @@ internal sealed class WatchCall(
         {
             await sendBuffer.WaitToTake(cancellationToken);
             var unflushedBytes = 0;
-            while (sendBuffer.TryTake(out var outgoing, out var hasMore, out var hasSpaceAgain))
+            bool hasSpaceAgain;
+            while (sendBuffer.TryTake(out var outgoing, out var hasMore, out hasSpaceAgain))
             {
                 using var span = StartDelivery(outgoing);
                 member.Complete(outgoing.Response.Header);
@@ -128,6 +129,11 @@ internal sealed class WatchCall(
                     span?.Stop();
                     await hub.Resume(stream);
                 }
+            }
+
+            if (hasSpaceAgain)
+            {
+                await hub.Resume(stream);
             }
         }
     }

@@ -6,14 +6,14 @@ using Orleans.Runtime;
 namespace Granary.Api.Services;
 
 /// <summary>This silo's watch hub, and streams of watchers at it.</summary>
-internal sealed class Watches(IGrainFactory grains, ILocalSiloDetails silo, WatchStreams streams, ApiOptions options)
+internal sealed class Watches(IGrainFactory grains, ILocalSiloDetails silo, WatchStreams streams, WatchBudget budget, ApiOptions options)
 {
     public IWatchHubGrain Hub { get; } = grains.GetGrain<IWatchHubGrain>(silo.SiloAddress.ToParsableString());
 
     /// <summary>Opens a stream; <see cref="Close"/> frees it.</summary>
     public (long Stream, WatchSendBuffer SendBuffer) Open(bool requiresLeader)
     {
-        var sendBuffer = new WatchSendBuffer(options.WatchStreamBufferBytes, requiresLeader);
+        var sendBuffer = new WatchSendBuffer(options.WatchStreamBufferBytes, requiresLeader, budget);
         return (streams.Open(sendBuffer), sendBuffer);
     }
 

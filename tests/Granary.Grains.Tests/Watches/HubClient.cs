@@ -4,9 +4,9 @@ using Granary.Protos;
 namespace Granary.Grains.Tests.Watches;
 
 /// <summary>The client of a watch stream, with its requests and the responses that it was sent.</summary>
-internal sealed class HubClient(int capacityBytes)
+internal sealed class HubClient(int capacityBytes, WatchBudget budget)
 {
-    public WatchSendBuffer SendBuffer { get; } = new(capacityBytes, requiresLeader: false);
+    public WatchSendBuffer SendBuffer { get; } = new(capacityBytes, requiresLeader: false, budget);
 
     public List<WatchResponse> Received { get; } = [];
 

@@ -12,13 +12,15 @@ internal sealed class HubWorld : IDisposable
     private readonly ReplicatedModel _store;
     private readonly WatchHub _hub;
     private readonly PhysicalCompaction _compaction;
-    private readonly Dictionary<int, HubClient> _clients = new() { [1] = new HubClient(900), [2] = new HubClient(1 << 20) };
+    private readonly Dictionary<int, HubClient> _clients;
     private CatchUpPass? _pass;
     private bool _isRead;
     private long _cursor = 2;
 
-    public HubWorld(int listedDeletions = int.MaxValue - 1, int changesPerPass = 4)
+    public HubWorld(int listedDeletions = int.MaxValue - 1, int changesPerPass = 4, WatchBudget? budget = null)
     {
+        budget ??= new WatchBudget(long.MaxValue);
+        _clients = new() { [1] = new HubClient(900, budget), [2] = new HubClient(1 << 20, budget) };
         _store = new ReplicatedModel(listedDeletions);
         _hub = new WatchHub(position: 1, NoMetrics.Watches, changesPerPass);
         _compaction = new PhysicalCompaction(_store.Replica, 2);
@@ -104,7 +106,7 @@ internal sealed class HubWorld : IDisposable
         // One more commit, so that a gap at the end is seen.
         _store.Write(new PutRequest { Key = ByteString.CopyFromUtf8("settled") });
         Deliver(int.MaxValue, 0);
-        for (var idle = 0; idle < 2;)
+        for (var idle = 0; idle < 2 + WatchSendBuffer.ChecksUntilStalled;)
         {
             idle++;
             foreach (var stream in _clients.Keys)
@@ -113,6 +115,9 @@ internal sealed class HubWorld : IDisposable
                 {
                     idle = 0;
                 }
+
+                // Withdraws a grant whose watcher is gone.
+                Assert.False(_clients[stream].SendBuffer.CheckProgress());
             }
 
             while (_hub.NextPass() is { } pass)
@@ -191,17 +196,17 @@ internal sealed class HubWorld : IDisposable
     private bool Take(int stream)
     {
         var client = _clients[stream];
-        if (!client.SendBuffer.TryTake(out var outgoing, out _, out var hasSpaceAgain))
+        var isTaken = client.SendBuffer.TryTake(out var outgoing, out _, out var hasSpaceAgain);
+        if (isTaken)
         {
-            return false;
+            client.Received.Add(outgoing.Response);
         }
 
-        client.Received.Add(outgoing.Response);
         if (hasSpaceAgain)
         {
             _hub.Resume(stream);
         }
 
-        return true;
+        return isTaken || hasSpaceAgain;
     }
 }

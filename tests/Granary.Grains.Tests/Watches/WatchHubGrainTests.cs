@@ -80,7 +80,7 @@ public sealed class WatchHubGrainTests
 
         public Client(TwoSilos silos, int capacityBytes)
         {
-            _sendBuffer = new WatchSendBuffer(capacityBytes, requiresLeader: false);
+            _sendBuffer = new WatchSendBuffer(capacityBytes, requiresLeader: false, silos.Follower.GetRequiredService<WatchBudget>());
             _stream = silos.Follower.GetRequiredService<WatchStreams>().Open(_sendBuffer);
             _hub = silos.Grains.GetGrain<IWatchHubGrain>(silos.Follower.GetRequiredService<ILocalSiloDetails>().SiloAddress.ToParsableString());
         }

@@ -1,8 +1,9 @@
 using CsCheck;
+using FilterType = Granary.Protos.WatchCreateRequest.Types.FilterType;
 using Google.Protobuf;
+using Granary.Grains.Watches;
 using Granary.Model;
 using Granary.Protos;
-using FilterType = Granary.Protos.WatchCreateRequest.Types.FilterType;
 
 namespace Granary.Grains.Tests.Watches;
 
@@ -56,6 +57,26 @@ public sealed class WatchHubTests
                 world.MustHaveToldAll();
             },
             iter: 6000, threads: 2, print: sample => $"{sample.Item2} {sample.Item3}\n{string.Join('\n', sample.Item1)}");
+
+    [Fact]
+    public void Watchers_that_compete_for_a_small_budget_miss_nothing_and_release_all_of_it() =>
+        Gen.Select(Action.Array[1, 80], Gen.Int[0, 2000], Gen.Int[0, 400]).Sample(
+            (actions, maxBytes, allowanceBytes) =>
+            {
+                var budget = new WatchBudget(maxBytes, allowanceBytes);
+                using var world = new HubWorld(listedDeletions: 3, changesPerPass: 3, budget);
+                foreach (var action in actions)
+                {
+                    world.Do(action);
+                }
+
+                world.Settle();
+                world.MustHaveToldAll();
+                Assert.Equal((0, false), (budget.Bytes, budget.HasWaiters));
+            },
+            iter: Tier.Count(quick: 2000, full: 20_000),
+            threads: 2,
+            print: sample => $"{sample.Item2} {sample.Item3}\n{string.Join('\n', sample.Item1)}");
 
     [Theory]
     [InlineData(true)]

@@ -15,7 +15,7 @@ public sealed class WatcherMemoryTests
     {
         const int Watchers = 10_000;
         var hub = new WatchHub(position: 1, NoMetrics.Watches);
-        var outlet = new WatchSendBuffer(1 << 20, requiresLeader: false);
+        var outlet = new WatchSendBuffer(1 << 20, requiresLeader: false, new WatchBudget(1 << 20));
         var before = GC.GetTotalMemory(forceFullCollection: true);
         for (var i = 0; i < Watchers; i++)
         {

@@ -1,0 +1,167 @@
+using System.Net.WebSockets;
+using System.Text;
+using System.Text.Json;
+using Google.Protobuf;
+using Granary.Grains.Watches;
+using Granary.Protos;
+using Granary.TestSupport;
+using Grpc.Core;
+using Microsoft.Extensions.DependencyInjection;
+
+namespace Granary.Server.Tests.Watches;
+
+/// <summary>The memory of large events does not grow with the number of watchers, and stalled watchers cannot keep it.</summary>
+public sealed class ManyWatchersTests : IDisposable
+{
+    private const int Watchers = 200;
+    private const int ValueBytes = 1_000_000;
+    private const string CreateRequest = """{"create_request":{"key":"Ymln"}}""";
+
+    private readonly HttpClient _http = new(new SocketsHttpHandler { UseProxy = false });
+    private readonly List<IDisposable> _streams = [];
+
+    private static CancellationToken Stop => TestContext.Current.CancellationToken;
+
+    public void Dispose()
+    {
+        _streams.ForEach(static stream => stream.Dispose());
+        _http.Dispose();
+    }
+
+    [Theory]
+    [Trait(Tier.Name, Tier.Full)]
+    [InlineData("gRPC")]
+    [InlineData("JSON")]
+    [InlineData("WebSocket")]
+    [InlineData("event stream")]
+    public async Task Watchers_that_read_late_get_values_that_together_exceed_the_heap(string transport)
+    {
+        await using var server = TestSupport.Server.NotStarted(Product.Granary, "--engine=memory");
+        server.Variables["DOTNET_GCHeapHardLimit"] = $"{192 << 20:x}";
+        await server.StartAgain(Stop);
+        var watchers = new List<Func<Task<string>>>();
+        for (var i = 0; i < Watchers; i++)
+        {
+            watchers.Add(await (transport switch
+            {
+                "gRPC" => OverGrpc(new Watch.WatchClient(server.Channel), "big"),
+                "JSON" => OverJson(server.Address),
+                "WebSocket" => OverWebSocket(server.Endpoint),
+                _ => OverEventStream(server.Address),
+            }));
+        }
+
+        // More than the kernel buffers for a connection, so that the server holds the rest.
+        var values = "abcde".Select(static letter => new string(letter, ValueBytes)).ToList();
+        foreach (var value in values)
+        {
+            var put = new PutRequest { Key = Bytes("big"), Value = Bytes(value) };
+            await new KV.KVClient(server.Channel).PutAsync(put, deadline: DateTime.UtcNow + Extended, cancellationToken: Stop);
+        }
+
+        foreach (var next in watchers)
+        {
+            foreach (var value in values)
+            {
+                Assert.True(value == await next().WaitAsync(Extended, Stop));
+            }
+        }
+
+        Assert.DoesNotContain("OutOfMemory", server.Log, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task A_stalled_stream_is_ended_when_a_healthy_one_needs_its_memory()
+    {
+        await using var server = await InProcessServer.Start(Stop, static options => options with { ResponseMemoryBytes = ValueBytes });
+        var budget = server.Services.GetRequiredService<WatchBudget>();
+        var stalled = await OverGrpc(new Watch.WatchClient(server.Channel), "stalled");
+        var healthy = await OverGrpc(new Watch.WatchClient(server.Channel), "healthy");
+        var value = ByteString.CopyFrom(new byte[ValueBytes]);
+        await server.Kv.PutAsync(new PutRequest { Key = Bytes("stalled"), Value = value }, cancellationToken: Stop);
+        await server.Kv.PutAsync(new PutRequest { Key = Bytes("healthy"), Value = value }, cancellationToken: Stop);
+
+        Assert.Equal(ValueBytes, (await healthy().WaitAsync(Generous, Stop)).Length);
+        await Eventually.Holds("the budget is free", () => Task.FromResult(budget.Bytes == 0), Generous, Stop);
+
+        // A client that reads within the grace period gets the event and the reason, and a later one a reset. Clients retry after both.
+        var failure = await Assert.ThrowsAsync<RpcException>(async () =>
+        {
+            await stalled().WaitAsync(Generous, Stop);
+            await stalled().WaitAsync(Generous, Stop);
+        });
+        Assert.Contains(failure.StatusCode, (StatusCode[])[StatusCode.Unavailable, StatusCode.Internal]);
+    }
+
+    private static string ValueIn(string json)
+    {
+        var put = Assert.Single(JsonElement.Parse(json).GetProperty("result").GetProperty("events").EnumerateArray());
+        return Encoding.UTF8.GetString(put.GetProperty("kv").GetProperty("value").GetBytesFromBase64());
+    }
+
+    // Each of these creates a watcher, and returns the function that reads its next value.
+    private async Task<Func<Task<string>>> OverGrpc(Watch.WatchClient client, string key)
+    {
+        var call = Own(client.Watch(cancellationToken: Stop));
+        await call.RequestStream.WriteAsync(new WatchRequest { CreateRequest = new WatchCreateRequest { Key = Bytes(key) } }, Stop);
+        Assert.True(await call.ResponseStream.MoveNext(Stop));
+        return async () =>
+        {
+            Assert.True(await call.ResponseStream.MoveNext(Stop));
+            return Assert.Single(call.ResponseStream.Current.Events).Kv.Value.ToStringUtf8();
+        };
+    }
+
+    private async Task<Func<Task<string>>> OverJson(string address)
+    {
+        var lines = await Lines(new HttpRequestMessage(HttpMethod.Post, $"{address}/v3/watch") { Content = new StringContent(CreateRequest) });
+        await lines.ReadLineAsync(Stop);
+        return async () => ValueIn((await lines.ReadLineAsync(Stop))!);
+    }
+
+    private async Task<Func<Task<string>>> OverWebSocket(string endpoint)
+    {
+        var socket = Own(new ClientWebSocket { Options = { Proxy = null } });
+        await socket.ConnectAsync(new Uri($"ws://{endpoint}/v3/watch"), Stop);
+        await socket.SendAsync(Encoding.UTF8.GetBytes(CreateRequest), WebSocketMessageType.Text, endOfMessage: true, Stop);
+        await Receive();
+        return async () => ValueIn(await Receive());
+
+        async Task<string> Receive()
+        {
+            using var message = new StreamReader(WebSocketStream.CreateReadableMessageStream(socket));
+            return await message.ReadToEndAsync(Stop);
+        }
+    }
+
+    private async Task<Func<Task<string>>> OverEventStream(string address)
+    {
+        const string Data = "data: ";
+        var lines = await Lines(new HttpRequestMessage(HttpMethod.Get, $"{address}/kv/big?watch"));
+        return async () =>
+        {
+            while (await lines.ReadLineAsync(Stop) is { } line)
+            {
+                if (line.StartsWith(Data, StringComparison.Ordinal))
+                {
+                    return JsonElement.Parse(line.AsSpan(Data.Length)).GetProperty("value").GetString()!;
+                }
+            }
+
+            throw new EndOfStreamException();
+        };
+    }
+
+    private async Task<StreamReader> Lines(HttpRequestMessage request)
+    {
+        var response = Own(await _http.SendAsync(Own(request), HttpCompletionOption.ResponseHeadersRead, Stop));
+        return Own(new StreamReader(await response.EnsureSuccessStatusCode().Content.ReadAsStreamAsync(Stop), bufferSize: 32 << 10));
+    }
+
+    private T Own<T>(T stream)
+        where T : IDisposable
+    {
+        _streams.Add(stream);
+        return stream;
+    }
+}
