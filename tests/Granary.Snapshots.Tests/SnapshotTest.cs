@@ -75,7 +75,8 @@ public abstract class SnapshotTest : IDisposable
             MustEqual(left.Kvs, right.Kvs, $"pairs at revision {revision}");
         }
 
-        if (compacted > 0)
+        // Nothing precedes revision 1: a read at revision 0 is one at the current revision.
+        if (compacted > 1)
         {
             var refused = await Assert.ThrowsAsync<RpcException>(() => All(actual, compacted - 1));
             Assert.Equal("etcdserver: mvcc: required revision has been compacted", refused.Status.Detail);
