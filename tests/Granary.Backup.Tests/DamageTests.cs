@@ -17,7 +17,7 @@ public sealed class DamageTests : BackupTest
     [InlineData(true)]
     public async Task Every_fault_of_every_object_is_found_and_never_restores_other_data(bool isEncrypted)
     {
-        var seed = Random.Shared.Next();
+        var seed = Seeds.Next();
         var random = new Random(seed);
         await File.WriteAllTextAsync(PathOf("key"), new string('k', 32), Stop);
         await using var server = await WriteBackup(isEncrypted ? [$"--backup-key-file={PathOf("key")}"] : []);

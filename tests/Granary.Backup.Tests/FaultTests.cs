@@ -13,9 +13,10 @@ public sealed class FaultTests : BackupTest
         await BackedUp(server);
         using var writing = new CancellationTokenSource();
         var writers = Task.WhenAll(Enumerable.Range(0, 4).Select(_ => KeepWriting(() => server, 100, writing.Token)));
+        var random = new Random(Seeds.Next());
         for (var kill = 0; kill < Tier.Count(2, 10); kill++)
         {
-            await Advances(server, Random.Shared.Next(1, 1000));
+            await Advances(server, random.Next(1, 1000));
             await server.Kill(Stop);
             Assert.Single(WindowsOf(Assert.Single(await Verified())));
             await server.StartAgain(Stop);
@@ -44,10 +45,11 @@ public sealed class FaultTests : BackupTest
         await BackedUp(await group.AwaitLeader(Deadline, Stop));
         using var writing = new CancellationTokenSource();
         var writers = Task.WhenAll(group.Servers.Select(member => KeepWriting(() => member, 100, writing.Token)));
+        var random = new Random(Seeds.Next());
         for (var kill = 0; kill < Tier.Count(2, 4); kill++)
         {
             var leader = await group.AwaitLeader(Deadline, Stop);
-            await Advances(leader, Random.Shared.Next(1, 600));
+            await Advances(leader, random.Next(1, 600));
             await leader.Kill(Stop);
             var next = await group.AwaitLeader(Deadline, Stop);
             var revision = (await StatusOf(next)).Header.Revision;

@@ -26,7 +26,7 @@ public sealed class ModelTests : BackupTest
     [Fact]
     public async Task A_restore_to_any_revision_equals_the_store_at_that_revision()
     {
-        var seed = int.TryParse(Environment.GetEnvironmentVariable("GRANARY_SEED"), out var given) ? given : Random.Shared.Next();
+        var seed = Seeds.Next();
         var random = new Random(seed);
         await using var server = await StartServer("--backup-base-interval=2s", "--bcrypt-cost=4", "--max-txn-ops=1000");
         await BackedUp(server);

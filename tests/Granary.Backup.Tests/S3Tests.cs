@@ -42,13 +42,14 @@ public sealed class S3Tests : BackupTest, IAsyncLifetime
         await BackedUp(server);
         using var writing = new CancellationTokenSource();
         var writer = KeepWriting(() => server, 8000, writing.Token);
+        var random = new Random(Seeds.Next());
         for (var round = 0; round < 8; round++)
         {
             _wire.Set(Faults[round % Faults.Length]);
-            await Advances(server, Random.Shared.Next(1, 150));
+            await Advances(server, random.Next(1, 150));
             _wire.EndSilence();
             _wire.Set(TcpProxy.Wire.Whole);
-            await Advances(server, Random.Shared.Next(100, 250));
+            await Advances(server, random.Next(100, 250));
             if (round % 4 == 3)
             {
                 await server.Kill(Stop);

@@ -11,14 +11,14 @@ public sealed class KeyTests
     private static readonly Gen<byte[]> AnyKey = Gen.Int[0, 4].Select(static place => Edges[place]).Array[1, 4];
 
     [Fact]
-    public void A_prefix_is_the_range_of_the_keys_that_begin_with_it() => Gen.Select(AnyKey, AnyKey).Sample((prefix, key) =>
+    public void A_prefix_is_the_range_of_the_keys_that_begin_with_it() => Gen.Select(AnyKey, AnyKey).Seeded().Sample((prefix, key) =>
         Assert.Equal(key.AsSpan().StartsWith(prefix), Contains(KeyRange.Prefix(prefix), key)));
 
     [Fact]
     public void An_empty_prefix_is_the_range_of_all_keys() => Assert.Equal(KeyRange.All, KeyRange.Prefix(""));
 
     [Fact]
-    public void A_range_goes_on_behind_a_key_with_the_very_next_one() => Gen.Select(AnyKey, AnyKey).Sample((last, key) =>
+    public void A_range_goes_on_behind_a_key_with_the_very_next_one() => Gen.Select(AnyKey, AnyKey).Seeded().Sample((last, key) =>
         Assert.Equal(Order(key, last) > 0, Contains(KeyRange.All.After(last), key)));
 
     [Fact]

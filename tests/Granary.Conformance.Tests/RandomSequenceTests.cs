@@ -22,7 +22,7 @@ public sealed class RandomSequenceTests(DefaultPair pair) : IClassFixture<Defaul
 
         // Sequences in which nothing succeeds would agree too, so the outcomes are counted.
         var told = new Dictionary<string, int>();
-        await RandomOperations.Any.Array[RequestsPerSequence].SampleAsync(
+        await RandomOperations.Any.Array[RequestsPerSequence].Seeded().SampleAsync(
             requests => Sequence(requests, told),
             iter: Sequences,
             threads: 1,

@@ -30,8 +30,7 @@ public sealed class RangeStreamPropertyTests(DefaultPair pair) : ConformanceTest
             return;
         }
 
-        var seed = int.TryParse(Environment.GetEnvironmentVariable(SeedVariable), out var given) ? given : Random.Shared.Next();
-        TestContext.Current.TestOutputHelper!.WriteLine($"{SeedVariable}={seed}");
+        var seed = Seeds.Next(SeedVariable);
         var random = new Random(seed);
         var (revision, compacted) = (Start, Start);
         foreach (var keys in Enumerable.Range(0, Keys).Chunk(20))

@@ -246,7 +246,7 @@ public sealed class WatchScriptTests(DefaultPair pair) : ConformanceTest(pair), 
     [Fact]
     public async Task Random_scripts_of_writes_watches_and_compactions_give_the_same_events()
     {
-        var seed = Environment.TickCount;
+        var seed = Seeds.Next();
         var random = new Random(seed);
         try
         {

@@ -17,7 +17,7 @@ public sealed class ChildrenTests
     {
         await using var server = await Server.Start(Product.Granary, Stop, "--engine", "memory");
         await using var client = new GranaryClient(server.Address);
-        var seed = Random.Shared.Next();
+        var seed = Seeds.Next();
         var random = new Random(seed);
         byte[] letters = [0, (byte)'/', (byte)'a', (byte)'b', 0xfe, 0xff];
         var keys = Enumerable.Range(0, 300)

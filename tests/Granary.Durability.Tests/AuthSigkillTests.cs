@@ -20,8 +20,7 @@ public sealed class AuthSigkillTests
     [Fact]
     public async Task An_interrupted_change_of_users_or_roles_is_atomic()
     {
-        var seed = Random.Shared.Next();
-        TestContext.Current.TestOutputHelper!.WriteLine($"seed {seed}");
+        var seed = Seeds.Next();
         var random = new Random(seed);
         await using var server = await Server.Start(Product.Granary, Stop, "--bcrypt-cost=4");
         await Set(server, new AuthRoleAddRequest { Name = "all" });

@@ -17,8 +17,7 @@ public sealed class FullDiskTests
     [Fact]
     public async Task A_disk_that_others_fill_and_free_again_and_again_loses_nothing_and_takes_no_restart()
     {
-        var seed = Random.Shared.Next();
-        TestContext.Current.TestOutputHelper!.WriteLine($"seed {seed}");
+        var seed = Seeds.Next();
         var random = new Random(seed);
         await using var server = Server.NotStarted(Product.Granary);
         using var disk = SmallDisk.Over(server.Home, Mebibytes);

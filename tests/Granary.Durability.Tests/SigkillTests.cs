@@ -34,8 +34,7 @@ public sealed class SigkillTests
     public async Task The_check_detects_lost_acknowledged_writes()
     {
         // Validates the checks themselves: restoring the data directory of an earlier round must fail them.
-        var seed = Random.Shared.Next();
-        TestContext.Current.TestOutputHelper!.WriteLine($"seed {seed}");
+        var seed = Seeds.Next();
         await using var server = await Subject.Start(Stop);
         var run = new CrashRun(server, seed, compacting: false, Stop);
         var earlier = server.DataDirectory + ".earlier";
@@ -76,8 +75,7 @@ public sealed class SigkillTests
 
     private static async Task Crash(int rounds, bool compacting, params string[] flags)
     {
-        var seed = Random.Shared.Next();
-        TestContext.Current.TestOutputHelper!.WriteLine($"seed {seed}");
+        var seed = Seeds.Next();
         await using var server = await Subject.Start(Stop, flags);
         var run = new CrashRun(server, seed, compacting, Stop);
         for (var round = 0; round < rounds; round++)

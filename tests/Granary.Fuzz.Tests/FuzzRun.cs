@@ -18,7 +18,7 @@ internal static class FuzzRun
     private static readonly string? Given = Environment.GetEnvironmentVariable(SeedVariable) is { Length: > 0 } given ? given : null;
 
     private static readonly ulong Seed = Given is null
-        ? (ulong)Random.Shared.NextInt64()
+        ? (ulong)Seeds.Next(SeedVariable)
         : ulong.Parse(Given.Split(':')[0], CultureInfo.InvariantCulture);
 
     private static readonly ulong? Only = Given?.Split(':') is [_, var number] ? ulong.Parse(number, CultureInfo.InvariantCulture) : null;

@@ -11,7 +11,7 @@ public sealed class BatchEvaluationTests
 {
     [Fact]
     public void Batches_of_random_writes_answer_and_change_what_the_model_does_one_by_one() =>
-        Gen.Select(RandomRequests.Write.Array[1, 4].Array[1, 6], Gen.Long[0, 12].Array[6]).Sample((batches, compactions) =>
+        Gen.Select(RandomRequests.Write.Array[1, 4].Array[1, 6], Gen.Long[0, 12].Array[6]).Seeded().Sample((batches, compactions) =>
         {
             var model = new ModelStore();
             for (var i = 0; i < batches.Length; i++)
@@ -49,7 +49,8 @@ public sealed class BatchEvaluationTests
 
     [Fact]
     public void Deletions_that_name_no_key_one_by_one_answer_as_others_do_whatever_their_batch_did_before() =>
-        Gen.Select(RandomRequests.Write.Array[0, 12], RandomRequests.Write.Array[1, 8], Gen.Int[0, 2]).Sample((past, batch, listed) =>
+        Gen.Select(RandomRequests.Write.Array[0, 12], RandomRequests.Write.Array[1, 8], Gen.Int[0, 2])
+        .Seeded().Sample((past, batch, listed) =>
         {
             var model = new ModelStore();
             foreach (var request in past)
@@ -94,7 +95,7 @@ public sealed class BatchEvaluationTests
 
     [Fact]
     public void Effects_name_the_pair_that_they_supersede() =>
-        RandomRequests.Write.Array[1, 12].Sample(requests =>
+        RandomRequests.Write.Array[1, 12].Seeded().Sample(requests =>
         {
             var model = new ModelStore();
             var evaluation = new BatchEvaluation(new ModelView(model));
@@ -121,7 +122,8 @@ public sealed class BatchEvaluationTests
 
     [Fact]
     public void A_batch_that_the_log_puts_further_behind_answers_as_if_it_had_been_decided_there() =>
-        Gen.Select(RandomRequests.Write.Array[1, 4], RandomRequests.Write.Array[1, 5], Gen.Int[1, 5]).Sample((past, batch, others) =>
+        Gen.Select(RandomRequests.Write.Array[1, 4], RandomRequests.Write.Array[1, 5], Gen.Int[1, 5])
+        .Seeded().Sample((past, batch, others) =>
         {
             // Other writers change a key that no request can name, so only revisions reveal the difference.
             batch = [.. batch.Where(request => !ReadsBeyond(request))];

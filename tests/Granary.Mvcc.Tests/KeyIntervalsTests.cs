@@ -21,7 +21,7 @@ public sealed class KeyIntervalsTests
 
     [Fact]
     public void A_range_is_in_the_union_when_all_of_its_keys_are() =>
-        Gen.Select(Range.Array[0, 6], Range).Sample((permissions, asked) =>
+        Gen.Select(Range.Array[0, 6], Range).Seeded().Sample((permissions, asked) =>
         {
             var intervals = KeyIntervals.Union(permissions);
             if (asked.IsEmpty)
@@ -38,7 +38,7 @@ public sealed class KeyIntervalsTests
 
     [Fact]
     public void Intervals_neither_overlap_nor_touch() =>
-        Range.Array[0, 8].Sample(permissions =>
+        Range.Array[0, 8].Seeded().Sample(permissions =>
         {
             var intervals = KeyIntervals.Union(permissions);
             Assert.InRange(intervals.Count, 0, permissions.Length);

@@ -12,7 +12,7 @@ public sealed class KeyRangeIndexTests
 
     [Fact]
     public void It_finds_what_looking_at_every_range_finds_whatever_was_added_and_removed() =>
-        Gen.Select(Gen.Bool, Range).Array[0, 60].Sample(changes =>
+        Gen.Select(Gen.Bool, Range).Array[0, 60].Seeded().Sample(changes =>
         {
             var index = new KeyRangeIndex<string>();
             var naive = new Dictionary<KeyRange, string>();

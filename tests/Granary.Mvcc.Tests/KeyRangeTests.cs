@@ -9,7 +9,7 @@ public sealed class KeyRangeTests
 {
     [Fact]
     public void Contains_agrees_with_the_bounds() =>
-        Gen.Select(RandomRequests.Key, RandomRequests.RangeEnd, RandomRequests.Key).Sample((start, end, key) =>
+        Gen.Select(RandomRequests.Key, RandomRequests.RangeEnd, RandomRequests.Key).Seeded().Sample((start, end, key) =>
         {
             var range = new KeyRange(start, end);
             var exclusive = range.ExclusiveEnd();
@@ -20,7 +20,8 @@ public sealed class KeyRangeTests
 
     [Fact]
     public void A_range_map_finds_for_every_key_the_range_that_owns_it_and_for_every_range_all_that_it_touches() =>
-        Gen.Select(RandomRequests.Key.Array[0, 5], RandomRequests.Key, RandomRequests.RangeEnd, RandomRequests.Key).Sample((splits, start, end, key) =>
+        Gen.Select(RandomRequests.Key.Array[0, 5], RandomRequests.Key, RandomRequests.RangeEnd, RandomRequests.Key)
+        .Seeded().Sample((splits, start, end, key) =>
         {
             var map = RangeMap.SplitAt(splits.Distinct());
             var owner = map.Find(key);

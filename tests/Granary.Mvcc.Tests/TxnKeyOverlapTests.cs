@@ -20,7 +20,7 @@ public sealed class TxnKeyOverlapTests
 
     [Fact]
     public void They_are_those_that_looking_at_every_pair_of_writes_finds() =>
-        Txn(depth: 3).Where(txn => txn.Success.Count + txn.Failure.Count > 0).Sample(
+        Txn(depth: 3).Where(txn => txn.Success.Count + txn.Failure.Count > 0).Seeded().Sample(
             txn => Assert.Equal(Puts(txn.Success) is null || Puts(txn.Failure) is null ? EtcdError.DuplicateKey : null, RequestChecks.Check(txn, MaxOps)),
             iter: 20_000);
 

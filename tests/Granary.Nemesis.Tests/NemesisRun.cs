@@ -1,5 +1,4 @@
 using System.Diagnostics;
-using System.Globalization;
 using Granary.Nemesis.Tests.Faults;
 using Granary.Nemesis.Tests.Histories;
 
@@ -19,14 +18,10 @@ internal static class NemesisRun
     // The number of calls that must get a response in the whole run. If it is set, the clients saturate the cluster.
     private static int Operations => Tier.Count(quick: 0, full: 0, "GRANARY_NEMESIS_OPERATIONS");
 
-    private static int Seed => Environment.GetEnvironmentVariable("GRANARY_NEMESIS_SEED") is { Length: > 0 } seed
-        ? int.Parse(seed, CultureInfo.InvariantCulture)
-        : Random.Shared.Next();
-
     public static async Task Check(Scenario scenario)
     {
-        var (seed, clock, output) = (Seed, Stopwatch.StartNew(), TestContext.Current.TestOutputHelper!);
-        output.WriteLine($"GRANARY_NEMESIS_SEED={seed}; times count from {DateTime.UtcNow:O}");
+        var (seed, clock, output) = (Seeds.Next("GRANARY_NEMESIS_SEED"), Stopwatch.StartNew(), TestContext.Current.TestOutputHelper!);
+        output.WriteLine($"times count from {DateTime.UtcNow:O}");
         await using var testbed = new Testbed(scenario);
         await testbed.Start(Stop);
         using var workload = new Workload(testbed.FullMembers, clock, seed, saturates: Operations > 0);

@@ -1,4 +1,3 @@
-using System.Globalization;
 using Granary.Raft.Tests.Simulation;
 
 namespace Granary.Raft.Tests;
@@ -10,7 +9,7 @@ public sealed class HistoryTests
     [Fact]
     public async Task No_history_violates_a_safety_property_and_every_cluster_recovers()
     {
-        var first = Environment.GetEnvironmentVariable("GRANARY_RAFT_SEED") is { } given ? int.Parse(given, CultureInfo.InvariantCulture) : Random.Shared.Next(1 << 30);
+        var first = Seeds.Next("GRANARY_RAFT_SEED");
         var count = Tier.Count(quick: 48, full: 1000, "GRANARY_RAFT_HISTORIES");
         var (writes, reads, terms, snapshots, voterChanges, witnessTrims) = (0, 0, 0, 0, 0, 0);
         var options = new ParallelOptions { MaxDegreeOfParallelism = 24, CancellationToken = TestContext.Current.CancellationToken };

@@ -16,8 +16,7 @@ public sealed class RaftLogTests : IDisposable
     [Fact]
     public async Task The_log_equals_a_model_after_random_appends_conflicts_trims_snapshots_and_restarts()
     {
-        var seed = Random.Shared.Next();
-        TestContext.Current.TestOutputHelper!.WriteLine($"seed {seed}");
+        var seed = Seeds.Next();
         var random = new Random(seed);
         var (term, vote, first, entries) = (1L, 0UL, 2L, new List<RaftEntry>());
         var log = Open();

@@ -11,8 +11,7 @@ public sealed class RoundTripTests : SnapshotTest
     [Fact]
     public async Task Etcd_to_granary_to_etcd_keeps_keys_history_deletes_leases_users_and_compaction()
     {
-        var seed = Random.Shared.Next();
-        TestContext.Current.SendDiagnosticMessage($"seed {seed}");
+        var seed = Seeds.Next();
         await using var etcd = await Server.Start(Product.Etcd, Stop);
         var compacted = await Workload.Fill(etcd, Keys, seed, Stop);
         await AddUsers(etcd);
@@ -41,8 +40,7 @@ public sealed class RoundTripTests : SnapshotTest
     [Trait(Tier.Name, Tier.Full)]
     public async Task What_was_written_to_granary_is_served_by_etcd_and_comes_back()
     {
-        var seed = Random.Shared.Next();
-        TestContext.Current.SendDiagnosticMessage($"seed {seed}");
+        var seed = Seeds.Next();
         await using var granary = await Server.Start(Product.Granary, Stop);
         var compacted = await Workload.Fill(granary, 2000, seed, Stop);
         var file = await Save(granary, "granary.db");

@@ -54,7 +54,7 @@ public sealed class KeyCountTests : IDisposable
 
     [Fact]
     public void Counts_are_those_of_a_scan_of_now_and_of_revisions_before_while_keys_come_and_go() =>
-        Gen.Select(Changes.Array[1, 40], Ranges.Array[1, 5].Array[40]).Sample(
+        Gen.Select(Changes.Array[1, 40], Ranges.Array[1, 5].Array[40]).Seeded().Sample(
             (changes, ranges) =>
             {
                 using var replica = new Replica(new MemoryStore());

@@ -34,7 +34,7 @@ public sealed class LaggingStoreTests
         var kind = Gen.Frequency((30, Gen.Const('p')), (15, Gen.Const('d')), (1, Gen.Const('r')));
         var change = Gen.Select(kind, OneOf(Used), key, key, Gen.Byte.Array[1, 200], static (kind, family, key, end, value) => new Change(kind, family, key, end, value));
         var step = Gen.Select(Gen.Frequency((9, change.Array[0, 6]), (1, change.Array[17, 30])), OneOf([.. "------sssssscx"]));
-        step.Array[1, 60].Sample(Compare, iter: Tier.Count(quick: 30, full: 100), threads: 1);
+        step.Array[1, 60].Seeded().Sample(Compare, iter: Tier.Count(quick: 30, full: 100), threads: 1);
 
         static Gen<T> OneOf<T>(T[] values) => Gen.Int[0, values.Length - 1].Select(i => values[i]);
     }

@@ -16,7 +16,7 @@ public sealed class PastScanTests
     // A size of 0 stands for a deletion. The large versions go to history, and the small ones stay in chains.
     [Fact]
     public void Every_revision_reads_the_same_from_an_old_view_and_after_a_restart() =>
-        Gen.Select(Gen.Int[0, 5], Gen.Int[0, 7].Select(static size => size == 7 ? 2000 : size)).Array[2, 150].Sample(
+        Gen.Select(Gen.Int[0, 5], Gen.Int[0, 7].Select(static size => size == 7 ? 2000 : size)).Array[2, 150].Seeded().Sample(
             changes =>
             {
                 using var replica = new Replica(new MemoryStore());

@@ -10,7 +10,7 @@ public abstract partial class ReplicaTests
 {
     [Fact]
     public void A_replica_serves_its_old_state_during_a_replacement_and_continues_from_the_new_one() =>
-        Gen.Select(RandomRequests.Write.Array[36], RandomRequests.Range.Array[4], ListedDeletions).Sample(
+        Gen.Select(RandomRequests.Write.Array[36], RandomRequests.Range.Array[4], ListedDeletions).Seeded().Sample(
             (writes, ranges, listedDeletions) =>
             {
                 using StorePlace sourcePlace = new(onDisk), place = new(onDisk);

@@ -14,7 +14,7 @@ public abstract partial class ReplicaTests
     {
         var large = Gen.Bool.Select(static isFirst => (IMessage)Put(isFirst ? "a" : "b", new string('v', 1100)));
         var write = Gen.Frequency((4, RandomRequests.Write), (1, large));
-        Gen.Select(write.Array[40], Gen.Long[0, 30].Array[40], Gen.Int[0, 39], ListedDeletions).Sample(
+        Gen.Select(write.Array[40], Gen.Long[0, 30].Array[40], Gen.Int[0, 39], ListedDeletions).Seeded().Sample(
             (writes, compactions, scanAt, listedDeletions) =>
             {
                 using var place = new StorePlace(onDisk);

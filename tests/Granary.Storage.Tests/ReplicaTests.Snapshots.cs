@@ -23,7 +23,8 @@ public abstract partial class ReplicaTests
 
     [Fact]
     public void A_restored_snapshot_of_a_random_history_reads_and_is_watched_as_the_original() =>
-        Gen.Select(RandomRequests.Write.Array[1, 40], RandomRequests.Range.Array[6], Gen.Long[0, 30].Array[40], Gen.Int[1, 5], Gen.Bool).Sample(
+        Gen.Select(RandomRequests.Write.Array[1, 40], RandomRequests.Range.Array[6], Gen.Long[0, 30].Array[40], Gen.Int[1, 5], Gen.Bool)
+        .Seeded().Sample(
             (writes, ranges, compactions, eventsPerStep, little) =>
             {
                 using var place = new StorePlace(onDisk);
@@ -58,7 +59,7 @@ public abstract partial class ReplicaTests
 
     [Fact]
     public void Every_entry_that_is_lost_or_wrongly_there_is_found_by_a_check() =>
-        Gen.Select(RandomRequests.Write.Array[5, 40], Gen.Long[0, 30].Array[40], Gen.Int[0, 1 << 20], Gen.Bool).Sample(
+        Gen.Select(RandomRequests.Write.Array[5, 40], Gen.Long[0, 30].Array[40], Gen.Int[0, 1 << 20], Gen.Bool).Seeded().Sample(
             (writes, compactions, victim, puts) =>
             {
                 using var place = new StorePlace(onDisk);
@@ -199,7 +200,7 @@ public abstract partial class ReplicaTests
 
     [Fact]
     public void A_snapshot_that_was_changed_or_cut_anywhere_is_refused_or_restored_and_no_more() =>
-        Gen.Select(RandomRequests.Write.Array[10, 30], Gen.Int[0, 1 << 20].Array[60], Gen.Byte[1, 255]).Sample(
+        Gen.Select(RandomRequests.Write.Array[10, 30], Gen.Int[0, 1 << 20].Array[60], Gen.Byte[1, 255]).Seeded().Sample(
             (writes, places, change) =>
             {
                 using var replica = new Replica(new Stores.Memory.MemoryStore());

@@ -21,7 +21,9 @@ public abstract partial class ReplicaTests(bool onDisk)
 
     [Fact]
     public void Random_histories_read_as_the_model_says_at_every_revision_while_compaction_goes_on() =>
-        Gen.Select(RandomRequests.Write.Array[1, 40], RandomRequests.Range.Array[8], Gen.Long[0, 30].Array[40], Gen.Int[1, 5], ListedDeletions).Sample(
+        Gen.Select(
+            RandomRequests.Write.Array[1, 40], RandomRequests.Range.Array[8], Gen.Long[0, 30].Array[40], Gen.Int[1, 5], ListedDeletions)
+        .Seeded().Sample(
             (writes, ranges, compactions, eventsPerStep, listedDeletions) =>
             {
                 using var place = new StorePlace(onDisk);
@@ -66,7 +68,7 @@ public abstract partial class ReplicaTests(bool onDisk)
             (2, key.Select(static key => (IMessage)new DeleteRangeRequest { Key = ByteString.CopyFromUtf8(key) })),
             (1, Gen.Select(key, key, static (from, to) => (IMessage)new DeleteRangeRequest { Key = ByteString.CopyFromUtf8(from), RangeEnd = ByteString.CopyFromUtf8(to) })),
             (1, Gen.Const((IMessage)PutAll())));
-        Gen.Select(write.Array[10, 60], Gen.Int[0, 80], Gen.Select(key, key), ListedDeletions).Sample(
+        Gen.Select(write.Array[10, 60], Gen.Int[0, 80], Gen.Select(key, key), ListedDeletions).Seeded().Sample(
             (writes, compactTo, between, listedDeletions) =>
             {
                 using var place = new StorePlace(onDisk);
@@ -102,7 +104,7 @@ public abstract partial class ReplicaTests(bool onDisk)
             (1, Gen.Const((IMessage)DeleteAll())),
             (1, Gen.Const((IMessage)new TxnRequest { Success = { new RequestOp { RequestPut = Put("a", "gone") }, new RequestOp { RequestDeleteRange = DeleteAll() } } })),
             (1, Gen.Const((IMessage)new TxnRequest { Success = { new RequestOp { RequestDeleteRange = DeleteAll() }, new RequestOp { RequestPut = Put("a", "back") } } })));
-        Gen.Select(write.Array[30, 120], Gen.Int[1, 100], ListedDeletions).Sample(
+        Gen.Select(write.Array[30, 120], Gen.Int[1, 100], ListedDeletions).Seeded().Sample(
             (writes, compactTo, listedDeletions) =>
             {
                 using var place = new StorePlace(onDisk);
@@ -144,7 +146,7 @@ public abstract partial class ReplicaTests(bool onDisk)
 
     [Fact]
     public void Batches_and_their_records_make_the_same_replica() =>
-        Gen.Select(RandomRequests.Write.Array[1, 5].Array[1, 8], ListedDeletions).Sample((batches, listedDeletions) =>
+        Gen.Select(RandomRequests.Write.Array[1, 5].Array[1, 8], ListedDeletions).Seeded().Sample((batches, listedDeletions) =>
         {
             using var place = new StorePlace(onDisk);
             using var copyPlace = new StorePlace(onDisk);

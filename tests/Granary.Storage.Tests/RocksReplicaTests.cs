@@ -12,7 +12,7 @@ public sealed class RocksReplicaTests() : ReplicaTests(onDisk: true)
     [Fact]
     public void A_crash_at_any_point_and_a_replay_from_the_applied_index_make_the_same_replica() =>
         Gen.Select(RandomRequests.Write.Array[3, 30], Gen.Int[0, 29], Gen.Int[0, 29], Gen.Long[2, 20], ListedDeletions)
-            .Sample(CrashAndReplay, iter: 60, threads: 2);
+            .Seeded().Sample(CrashAndReplay, iter: 60, threads: 2);
 
     [Fact]
     public void A_compaction_at_a_bulk_deletion_leaves_the_same_events_before_and_after_its_cleanup() => CrashAndReplay(

@@ -15,7 +15,7 @@ public sealed class StoreBatchTests
     {
         var key = Gen.Byte[97, 102].Array[1, 3];
         var write = Gen.Select(Gen.Int[0, Some.Length - 1].Select(static i => Some[i]), Gen.Frequency((10, Gen.Const('p')), (5, Gen.Const('d')), (1, Gen.Const('r'))), key, key, Gen.Byte.Array[0, 300]);
-        write.Array[0, 60].Array[1, 8].Sample(
+        write.Array[0, 60].Array[1, 8].Seeded().Sample(
             batches =>
             {
                 using var place = new StorePlace(onDisk: true);

@@ -96,7 +96,7 @@ public sealed class StoreCursorTests
             (1, Gen.Select(key, key, static (first, count) => new Change('r', first, count))),
             (1, Gen.Const(new Change('f', 0, 0))),
             (2, Gen.Const(new Change('s', 0, 0))));
-        Gen.Select(change.Array[1, 40], Gen.Int[-1, 400].Array[1, 40]).Sample(
+        Gen.Select(change.Array[1, 40], Gen.Int[-1, 400].Array[1, 40]).Seeded().Sample(
             static (changes, moves) => Compare(changes, moves), iter: Tier.Count(quick: 30, full: 100), threads: 1);
     }
 

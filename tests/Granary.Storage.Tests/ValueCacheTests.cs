@@ -27,7 +27,7 @@ public sealed class ValueCacheTests
             (6, key.Select(static key => new Step('r', key, []))),
             (2, Gen.Const(new Step('s', 0, []))),
             (1, Gen.Const(new Step('c', 0, []))));
-        step.Array[1, 200].Sample(Compare, iter: Tier.Count(quick: 70, full: 200), threads: 1);
+        step.Array[1, 200].Seeded().Sample(Compare, iter: Tier.Count(quick: 70, full: 200), threads: 1);
     }
 
     [Fact]
@@ -148,7 +148,7 @@ public sealed class ValueCacheTests
         var memory = Marshal.AllocHGlobal(Capacity);
         try
         {
-            Gen.Select(Gen.Int[0, 40], SomeValue, Gen.Bool).Array[1, 300].Sample(
+            Gen.Select(Gen.Int[0, 40], SomeValue, Gen.Bool).Array[1, 300].Seeded().Sample(
                 steps =>
                 {
                     var ring = new ValueRing(memory, Capacity);

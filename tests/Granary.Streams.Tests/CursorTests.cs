@@ -22,8 +22,7 @@ public sealed class CursorTests : IDisposable
     [Fact]
     public async Task Cursors_that_start_anywhere_during_writes_read_exactly_the_stored_events()
     {
-        var seed = int.TryParse(Environment.GetEnvironmentVariable("GRANARY_SEED"), out var given) ? given : Random.Shared.Next();
-        TestContext.Current.TestOutputHelper!.WriteLine($"GRANARY_SEED={seed}");
+        var seed = Seeds.Next();
         var random = new Random(seed);
         string[] prefixes = ["a/", "a/b/", "c/"];
         List<(string Prefix, long From, Task<List<Commit>> Commits)> readers = [];

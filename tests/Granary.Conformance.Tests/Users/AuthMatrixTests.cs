@@ -1,4 +1,3 @@
-using System.Globalization;
 using Google.Protobuf;
 using static Granary.Conformance.Tests.Requests;
 
@@ -33,9 +32,6 @@ public abstract class AuthMatrix(AuthPair pair) : AuthTest(pair)
 
     private static int Cases => Tier.Count(quick: 1_000, full: MaxCases);
 
-    private static int Seed =>
-        int.TryParse(Environment.GetEnvironmentVariable("GRANARY_SEED"), CultureInfo.InvariantCulture, out var seed) ? seed : Environment.TickCount;
-
     private Random _random = new(0);
 
     private string SecondRoot => UserName(Users);
@@ -43,9 +39,8 @@ public abstract class AuthMatrix(AuthPair pair) : AuthTest(pair)
     [Fact]
     public async Task Random_calls_are_allowed_or_refused_as_by_etcd()
     {
-        var seed = Seed;
+        var seed = Seeds.Next();
         _random = new Random(seed);
-        TestContext.Current.TestOutputHelper!.WriteLine($"GRANARY_SEED={seed}");
         var told = new Dictionary<string, int>();
         await SetUp();
 

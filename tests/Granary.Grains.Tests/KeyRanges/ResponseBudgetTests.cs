@@ -85,7 +85,7 @@ public sealed class ResponseBudgetTests
 
     [Fact]
     public void All_memory_is_released_eventually_and_no_request_keeps_waiting() =>
-        Gen.Select(Gen.Int[0, 3], Gen.Int[0, 7], Gen.Long[1, 6]).Array[1, 60].Sample(actions =>
+        Gen.Select(Gen.Int[0, 3], Gen.Int[0, 7], Gen.Long[1, 6]).Array[1, 60].Seeded().Sample(actions =>
         {
             var budget = new ResponseBudget(6 * Small, maxReading: 3);
             var calls = new (ResponseReservation Share, Task Taken)?[8];

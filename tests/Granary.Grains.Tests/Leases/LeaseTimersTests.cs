@@ -9,7 +9,7 @@ public sealed class LeaseTimersTests
 {
     [Fact]
     public void Each_lease_expires_once_not_before_its_time_since_the_last_renewal_without_pauses_and_as_soon_as_it_is_over() =>
-        Gen.Select(Gen.Int[0, 4], Gen.Long[1, 8], Gen.Int[1, 12]).Array[1, 80].Sample(actions =>
+        Gen.Select(Gen.Int[0, 4], Gen.Long[1, 8], Gen.Int[1, 12]).Array[1, 80].Seeded().Sample(actions =>
         {
             var time = new FakeTimeProvider();
             var timers = new LeaseTimers(time, NoMetrics.Leases);

@@ -44,7 +44,7 @@ public sealed class WatchHubTests
 
     [Fact]
     public void Every_watcher_receives_the_filtered_history_from_its_start_revision_and_progress_never_overtakes_it() =>
-        Gen.Select(Action.Array[1, 80], Gen.Int[1, 6], Gen.Int[1, 6]).Sample(
+        Gen.Select(Action.Array[1, 80], Gen.Int[1, 6], Gen.Int[1, 6]).Seeded().Sample(
             (actions, listedDeletions, changesPerPass) =>
             {
                 using var world = new HubWorld(listedDeletions, changesPerPass);
@@ -60,7 +60,7 @@ public sealed class WatchHubTests
 
     [Fact]
     public void Watchers_that_compete_for_a_small_budget_miss_nothing_and_release_all_of_it() =>
-        Gen.Select(Action.Array[1, 80], Gen.Int[0, 2000], Gen.Int[0, 400]).Sample(
+        Gen.Select(Action.Array[1, 80], Gen.Int[0, 2000], Gen.Int[0, 400]).Seeded().Sample(
             (actions, maxBytes, allowanceBytes) =>
             {
                 var budget = new WatchBudget(maxBytes, allowanceBytes);

@@ -10,7 +10,7 @@ public sealed class PowerCutTests
 {
     [Fact]
     public void All_that_was_flushed_outlives_one_power_cut_after_the_other() =>
-        Gen.Int.Sample(
+        Gen.Int.Seeded().Sample(
             seed =>
             {
                 var random = new Random(seed);
@@ -27,7 +27,7 @@ public sealed class PowerCutTests
 
     [Fact]
     public void A_torn_group_is_cut_whichever_of_its_sectors_were_written() =>
-        Gen.Select(Gen.Int[1, 2500], Gen.Int[0, 3], Gen.Int).Sample(
+        Gen.Select(Gen.Int[1, 2500], Gen.Int[0, 3], Gen.Int).Seeded().Sample(
             (length, more, seed) =>
             {
                 using var directory = new LogDirectory();

@@ -6,7 +6,7 @@ public sealed class SegmentLogModelTests
 {
     [Fact]
     public void The_log_is_a_list_whose_flushed_part_outlives_every_end() =>
-        Gen.Int.Array[1, 60].Sample(
+        Gen.Int.Array[1, 60].Seeded().Sample(
             steps =>
             {
                 using var directory = new LogDirectory();

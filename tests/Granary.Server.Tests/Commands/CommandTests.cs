@@ -200,8 +200,7 @@ public sealed class CommandTests : IDisposable
     {
         await using var server = await TestSupport.Server.Start(Product.Granary, Stop);
         var kv = new KV.KVClient(server.Channel);
-        var seed = Random.Shared.Next();
-        TestContext.Current.TestOutputHelper!.WriteLine($"seed {seed}");
+        var seed = Seeds.Next();
         var random = new Random(seed);
         var preface = "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"u8.ToArray();
         for (var i = 0; i < 50; i++)

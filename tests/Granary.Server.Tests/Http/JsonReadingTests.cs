@@ -21,7 +21,7 @@ public sealed class JsonReadingTests
     private static CancellationToken Stop => TestContext.Current.CancellationToken;
 
     [Fact]
-    public void Every_request_survives_the_way_through_JSON_in_both_spellings() => Messages(depth: 3).Sample(message =>
+    public void Every_request_survives_the_way_through_JSON_in_both_spellings() => Messages(depth: 3).Seeded().Sample(message =>
     {
         Assert.Equal(message, JsonMessageReader.Read(Encoding.UTF8.GetBytes(ProtoNames.Format(message)), message.Descriptor));
         Assert.Equal(message, JsonMessageReader.Read(Encoding.UTF8.GetBytes(JsonNames.Format(message)), message.Descriptor));
@@ -41,12 +41,12 @@ public sealed class JsonReadingTests
     }
 
     [Fact]
-    public void Numbers_of_64_bits_lose_nothing_also_where_they_stand_without_quotes() => Gen.Long.Sample(id =>
+    public void Numbers_of_64_bits_lose_nothing_also_where_they_stand_without_quotes() => Gen.Long.Seeded().Sample(id =>
         Assert.Equal(id, ((LeaseGrantRequest)JsonMessageReader.Read(Encoding.UTF8.GetBytes($$"""{"ID":{{id}}}"""), LeaseGrantRequest.Descriptor)).ID));
 
     [Fact]
     public void Objects_are_found_wherever_the_bytes_of_a_body_are_cut() =>
-        Gen.Select(Messages(depth: 2).List[1, 5], Gen.Int[1, 40], Gen.Bool).Sample((messages, chunk, isPretty) =>
+        Gen.Select(Messages(depth: 2).List[1, 5], Gen.Int[1, 40], Gen.Bool).Seeded().Sample((messages, chunk, isPretty) =>
         {
             var json = messages.ConvertAll(message => (isPretty ? "\r\n {\n" : "{") + ProtoNames.Format(message)[1..] + (isPretty ? " " : ""));
             var found = Task.Run(() => Objects(Encoding.UTF8.GetBytes(string.Concat(json)), chunk)).GetAwaiter().GetResult();
@@ -54,7 +54,7 @@ public sealed class JsonReadingTests
         }, iter: 300);
 
     [Fact]
-    public void Garbage_is_refused_and_nothing_else() => Gen.Byte.Array[1, 60].Sample(bytes =>
+    public void Garbage_is_refused_and_nothing_else() => Gen.Byte.Array[1, 60].Seeded().Sample(bytes =>
     {
         try
         {

@@ -82,8 +82,7 @@ public sealed class LargeDeletionTests
         await using var server = await InProcessServer.Start(Stop, options => options with { InitialRangeSplits = split.Length > 0 ? [split] : [] });
         var leases = new Lease.LeaseClient(server.Channel);
         using var watch = await Watch(server, fragment: false, puts: true);
-        var seed = Random.Shared.Next();
-        TestContext.Current.TestOutputHelper!.WriteLine($"seed {seed}");
+        var seed = Seeds.Next();
         var deletions = new ConcurrentDictionary<long, long>();
         var last = 0L;
         for (var round = 0; round < 6; round++)

@@ -26,7 +26,7 @@ public sealed class RangesTests
         var model = new ModelStore();
         await Gen.OneOf(
             RandomRequests.Write,
-            RandomRequests.Range.Select(range => (IMessage)range)).SampleAsync(
+            RandomRequests.Range.Select(range => (IMessage)range)).Seeded().SampleAsync(
             async request =>
             {
                 var expected = Outcome.Of(() => request is RangeRequest range ? model.Range(range) : model.Write(request));
@@ -49,8 +49,7 @@ public sealed class RangesTests
             await server.Kv.PutAsync(new PutRequest { Key = Bytes(account), Value = Bytes("100") }, cancellationToken: Stop);
         }
 
-        var seed = Random.Shared.Next();
-        TestContext.Current.TestOutputHelper!.WriteLine($"seed {seed}");
+        var seed = Seeds.Next();
         using var done = CancellationTokenSource.CreateLinkedTokenSource(Stop);
         var reader = Task.Run(async () =>
         {

@@ -87,8 +87,7 @@ public sealed class ContextTests
             await server.Kv.PutAsync(new PutRequest { Key = Bytes("k" + i), Value = Bytes("v") }, cancellationToken: Stop);
         }
 
-        var seed = Random.Shared.Next();
-        TestContext.Current.TestOutputHelper!.WriteLine($"seed {seed}");
+        var seed = Seeds.Next();
         using var counters = new Counters(server);
         await Parallel.ForEachAsync(
             Enumerable.Range(0, 10_000),

@@ -79,8 +79,7 @@ public sealed class LeanPathTests
     [Fact]
     public async Task Randomly_mutated_messages_get_the_same_responses()
     {
-        var seed = Random.Shared.Next();
-        TestContext.Current.TestOutputHelper!.WriteLine($"seed {seed}");
+        var seed = Seeds.Next();
         var random = new Random(seed);
         var txn = new TxnRequest
         {

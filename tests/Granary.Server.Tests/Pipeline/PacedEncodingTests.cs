@@ -5,6 +5,7 @@ using Granary.Gateway;
 using Granary.Gateway.PlainKeys;
 using Granary.Hosting.GrpcTransport;
 using Granary.Protos;
+using Granary.Protos.Concurrency;
 
 namespace Granary.Server.Tests.Pipeline;
 
@@ -16,17 +17,21 @@ public sealed class PacedEncodingTests
 
     // The text has escapes, and characters of every length that the end of a chunk can split.
     private static readonly Gen<ByteString> Contents = Gen.Select(
-        Gen.OneOfConst(0, 1, PacedWriter.ChunkBytes, 200_000),
+        Gen.OneOf(0, 1, PacedWriter.ChunkBytes, 200_000),
         Gen.Int[0, 12],
         Gen.Bool,
         static (length, extra, isText) => isText
             ? Bytes(new string('a', extra) + string.Concat(Enumerable.Repeat("\u00e9\"\u20ac\n\ud83d\ude00", length / 11)))
             : ByteString.CopyFrom([.. Enumerable.Range(extra, length + extra).Select(static number => (byte)(number * 7))]));
 
-    private static readonly Gen<KeyValue> KeyValues = Gen.Select(Contents, Contents, Gen.Long[0, 2], Gen.Long, static (key, value, version, id) =>
-        new KeyValue { Key = key, Value = value, Version = version, ModRevision = 7, CreateRevision = version, Lease = id });
+    private static readonly Gen<KeyValue> KeyValues = Gen.Select(
+        Contents,
+        Contents,
+        Gen.Long[0, 2],
+        Gen.Long,
+        static (key, value, version, id) => new KeyValue { Key = key, Value = value, Version = version, ModRevision = 7, Lease = id });
 
-    private static readonly Gen<IMessage> Responses = KeyValues.Array[2].SelectMany(static two => Gen.OneOfConst<IMessage>(
+    private static readonly Gen<IMessage> Responses = KeyValues.Array[2].SelectMany(static two => Gen.OneOf<IMessage>(
         new WatchResponse
         {
             Header = new ResponseHeader(),
@@ -41,7 +46,7 @@ public sealed class PacedEncodingTests
         new LeaderResponse { Kv = two[0] }));
 
     [Fact]
-    public Task A_gRPC_message_is_the_same() => Responses.SampleAsync(static response =>
+    public Task A_gRPC_message_is_the_same() => Responses.Seeded().SampleAsync(static response =>
     {
         var whole = new ArrayBufferWriter<byte>();
         GrpcFrames.Write(whole, response);
@@ -49,11 +54,11 @@ public sealed class PacedEncodingTests
     });
 
     [Fact]
-    public Task A_JSON_result_is_the_same() =>
-        Responses.SampleAsync(static response => MustEncodeTo(JsonResult.Of(response), target => JsonResult.Write(target, response)));
+    public Task A_JSON_result_is_the_same() => Responses.Seeded().SampleAsync(
+        static response => MustEncodeTo(JsonResult.Of(response), target => JsonResult.Write(target, response)));
 
     [Fact]
-    public Task The_data_of_a_server_sent_event_is_the_same() => KeyValues.SampleAsync(static keyValue => MustEncodeTo(
+    public Task The_data_of_a_server_sent_event_is_the_same() => KeyValues.Seeded().SampleAsync(static keyValue => MustEncodeTo(
         KeyResponses.Json(writer => KeyResponses.WriteKeyValue(writer, keyValue)), target => KeyResponses.WriteLine(target, keyValue)));
 
     private static async Task MustEncodeTo(ReadOnlyMemory<byte> expected, Func<PacedWriter, ValueTask> encode)

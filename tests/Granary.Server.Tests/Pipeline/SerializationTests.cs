@@ -21,7 +21,8 @@ public sealed class SerializationTests : IDisposable
 
     [Fact]
     public void Requests_survive_serialization() =>
-        RandomRequests.Write.Sample(request => Assert.Equal(request, Serializer.Deserialize<IMessage>(Serializer.SerializeToArray(request))));
+        RandomRequests.Write.Seeded().Sample(
+            request => Assert.Equal(request, Serializer.Deserialize<IMessage>(Serializer.SerializeToArray(request))));
 
     [Fact]
     public void Response_parts_survive_serialization()

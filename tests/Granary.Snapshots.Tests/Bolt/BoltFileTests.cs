@@ -16,7 +16,7 @@ public sealed class BoltFileTests : IDisposable
     public void Dispose() => Directory.Delete(_directory, recursive: true);
 
     [Fact]
-    public void What_is_written_is_read_back() => BoltContents.Any.Sample(
+    public void What_is_written_is_read_back() => BoltContents.Any.Seeded().Sample(
         contents =>
         {
             var path = NewPath();
@@ -27,7 +27,7 @@ public sealed class BoltFileTests : IDisposable
 
     // The names of users and roles are keys.
     [Fact]
-    public void Keys_that_fill_a_page_are_read_back() => Gen.Byte.Array[2000, 9000].Array[2, 40].Sample(
+    public void Keys_that_fill_a_page_are_read_back() => Gen.Byte.Array[2000, 9000].Array[2, 40].Seeded().Sample(
         keys =>
         {
             var contents = new BoltContents { ["names"] = new(keys.ToDictionary(key => key, _ => new byte[1]), BoltContents.KeyOrder) };
@@ -37,7 +37,8 @@ public sealed class BoltFileTests : IDisposable
         }, iter: 20);
 
     [Fact]
-    public void A_file_that_was_changed_anywhere_is_refused_or_read_and_no_more() => Gen.Select(BoltContents.Any, Gen.Int[0, int.MaxValue].Array[200], Gen.Byte[1, 255]).Sample(
+    public void A_file_that_was_changed_anywhere_is_refused_or_read_and_no_more() =>
+        Gen.Select(BoltContents.Any, Gen.Int[0, int.MaxValue].Array[200], Gen.Byte[1, 255]).Seeded().Sample(
         (contents, places, change) =>
         {
             var bytes = contents.Write();
@@ -56,7 +57,7 @@ public sealed class BoltFileTests : IDisposable
         }, iter: 12);
 
     [Fact]
-    public void A_file_that_was_cut_is_refused() => Gen.Select(BoltContents.Any, Gen.Int[0, int.MaxValue].Array[20]).Sample(
+    public void A_file_that_was_cut_is_refused() => Gen.Select(BoltContents.Any, Gen.Int[0, int.MaxValue].Array[20]).Seeded().Sample(
         (contents, places) =>
         {
             var bytes = contents.Write();
