@@ -11,7 +11,7 @@ internal static class StreamedBody
     // Kestrel holds a copy of this much for each stream whose client does not read.
     private const int FlushBytes = 64 << 10;
 
-    /// <summary>Writes and flushes one message. If that fails, the response is aborted, because nothing can follow half a message.</summary>
+    /// <summary>Writes and flushes one message. A failure aborts the response, because nothing can follow half a message.</summary>
     /// <exception cref="OperationCanceledException">The token was canceled, or the client has disconnected.</exception>
     public static async Task Write(HttpContext http, Func<PacedWriter, ValueTask> encode, CancellationToken cancellationToken)
     {
@@ -23,13 +23,19 @@ internal static class StreamedBody
                 await http.Response.StartAsync(http.RequestAborted);
             }
 
-            await encode(new PacedWriter(http.Response.BodyWriter, FlushBytes, () => Flush(http, cancellationToken)));
+            await encode(new PacedWriter(http.Response.BodyWriter, FlushBytes, SendChunk));
             await Flush(http, cancellationToken);
         }
         catch
         {
             http.Abort();
             throw;
+        }
+
+        async ValueTask SendChunk()
+        {
+            await Flush(http, cancellationToken);
+            ProgressFeature.Report(http);
         }
     }
 

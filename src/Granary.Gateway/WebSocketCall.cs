@@ -29,7 +29,8 @@ internal static class WebSocketCall
         var receiving = Receive(socket, requests.Writer, ended);
         try
         {
-            await serve(new JsonExchange(http, requests.Reader, new WebSocketResponder(socket, ended.Token, aborted.Token), token, ended.Token));
+            var responder = new WebSocketResponder(http, socket, ended.Token, aborted.Token);
+            await serve(new JsonExchange(http, requests.Reader, responder, token, ended.Token));
 
             // Discard any further requests.
             await requests.Reader.CompleteAsync();

@@ -6,10 +6,12 @@ using Grpc.Core;
 namespace Granary.Gateway;
 
 /// <summary>Delivers each response of a call as one WebSocket message.</summary>
+/// <param name="http">The request that opened the socket.</param>
 /// <param name="socket">The socket.</param>
 /// <param name="closed">Canceled when the client closes or disconnects. No further message is started.</param>
 /// <param name="aborted">Cancels a message in progress, which aborts the socket.</param>
-internal sealed class WebSocketResponder(WebSocket socket, CancellationToken closed, CancellationToken aborted) : IJsonResponder
+internal sealed class WebSocketResponder(HttpContext http, WebSocket socket, CancellationToken closed, CancellationToken aborted)
+    : IJsonResponder
 {
     public Task Write(ReadOnlyMemory<byte> json) =>
         closed.IsCancellationRequested ? Task.FromCanceled(closed) : socket.SendAsync(json, WebSocketMessageType.Text, endOfMessage: true, aborted).AsTask();
@@ -44,6 +46,7 @@ internal sealed class WebSocketResponder(WebSocket socket, CancellationToken clo
         {
             await socket.SendAsync(frame.WrittenMemory, WebSocketMessageType.Text, isLast, timeout.Token);
             frame.ResetWrittenCount();
+            ProgressFeature.Report(http);
         }
     }
 }

@@ -16,7 +16,7 @@ internal static class ServerProcess
 
     /// <summary>Runs until the process is asked to stop. A server that asks for a restart is replaced within the process.</summary>
     /// <exception cref="SettingsException">The server cannot start.</exception>
-    /// <exception cref="ServerFailedException">The server can no longer write, has run out of memory, or its silo or a service has failed.</exception>
+    /// <exception cref="ServerFailedException">The server cannot write or is out of memory, or its silo or a service failed.</exception>
     public static async Task Run(ServerOptions options, CancellationToken cancellationToken, Action<ISiloBuilder>? configureSilo = null)
     {
         // An embedding application gets the same time to stop its services as after any other failure.

@@ -54,7 +54,7 @@ public sealed class WatchSendBuffer(int capacityBytes, bool requiresLeader, Watc
 
     // Set when such a wait is over, until the sender has been told to notify the hub.
     private bool _mustResume;
-    private int _checksSinceTake;
+    private int _checksSinceRead;
     private int _checksSinceGrant;
     private bool _isClosed;
 
@@ -180,7 +180,7 @@ public sealed class WatchSendBuffer(int capacityBytes, bool requiresLeader, Watc
                 throw _failure;
             }
 
-            (hasSpaceAgain, _mustResume, _checksSinceTake) = (_mustResume, false, 0);
+            (hasSpaceAgain, _mustResume, _checksSinceRead) = (_mustResume, false, 0);
             if (!_waiting.TryDequeue(out var next))
             {
                 (response, hasMore) = (default, false);
@@ -239,7 +239,16 @@ public sealed class WatchSendBuffer(int capacityBytes, bool requiresLeader, Watc
         }
     }
 
-    /// <summary>Withdraws an unused grant, and evicts a stalled stream whose memory others wait for. Call it at regular intervals.</summary>
+    /// <summary>Records that the client has read a part of the response being written, which may take long as a whole.</summary>
+    public void RecordProgress()
+    {
+        lock (_gate)
+        {
+            _checksSinceRead = 0;
+        }
+    }
+
+    /// <summary>Withdraws an unused grant, and evicts a stalled stream whose memory others wait for. Call it periodically.</summary>
     /// <returns>Whether the stream was evicted.</returns>
     public bool CheckProgress()
     {
@@ -252,7 +261,7 @@ public sealed class WatchSendBuffer(int capacityBytes, bool requiresLeader, Watc
                 (unusedBytes, _grantedBytes) = (_grantedBytes, 0);
             }
 
-            isStalled = _charges > 0 && ++_checksSinceTake >= ChecksUntilStalled;
+            isStalled = _charges > 0 && ++_checksSinceRead >= ChecksUntilStalled;
         }
 
         if (unusedBytes > 0)

@@ -4,7 +4,7 @@ using Granary.Protos;
 
 namespace Granary.Api.Services;
 
-/// <summary>Sends the response of a Range as the chunks of a RangeStream. A result that is not in key order must be read as a whole.</summary>
+/// <summary>Sends the response of a Range as a RangeStream, for a result that is not in key order and so must be read whole.</summary>
 /// <remarks>etcd sorts each chunk by itself, and so repeats and skips keys from the second chunk on.</remarks>
 internal sealed class SortedRangeStream(ResponseBudget budget, ApiOptions options)
 {

@@ -22,6 +22,7 @@ internal sealed class WatchService(
         var (stream, sendBuffer) = watches.Open(call.RequiresLeader);
         try
         {
+            (call as IPacedCall)?.OnProgress(sendBuffer.RecordProgress);
             using var ended = longRunning.Begin(call);
             await new WatchCall(stream, () => callers.Of(call), sendBuffer, watches.Hub, member, options, time).Run(requests, responses, ended);
         }

@@ -21,7 +21,10 @@ internal sealed class GrpcAdapter(RpcMethods methods, RequestPipeline pipeline) 
             else if (method.ServerStream is not null)
             {
                 context.AddServerStreamingMethod(Describe(method, MethodType.ServerStreaming), [], async (_, request, responses, library) =>
-                    await ThrowIfFailed(await pipeline.ServerStream(method, request, new GrpcStreams(null, responses, library), Begin(method, library)), library));
+                {
+                    var streams = new GrpcStreams(null, responses, library);
+                    await ThrowIfFailed(await pipeline.ServerStream(method, request, streams, Begin(method, library)), library);
+                });
             }
             else
             {

@@ -61,6 +61,7 @@ public sealed class JsonChunkTests
             return new string(text);
         }
 
-        async Task<string> Line() => await reader.ReadLineAsync(Stop).AsTask().WaitAsync(Generous, Stop) ?? throw new EndOfStreamException();
+        async Task<string> Line() =>
+            await reader.ReadLineAsync(Stop).AsTask().WaitAsync(Generous, Stop) ?? throw new EndOfStreamException();
     }
 }

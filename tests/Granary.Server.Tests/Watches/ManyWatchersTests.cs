@@ -39,7 +39,7 @@ public sealed class ManyWatchersTests : IDisposable
         await using var server = TestSupport.Server.NotStarted(Product.Granary, "--engine=memory");
         server.Variables["DOTNET_GCHeapHardLimit"] = $"{192 << 20:x}";
         await server.StartAgain(Stop);
-        var watchers = new List<Func<Task<string>>>();
+        var watchers = new List<Func<Task<string[]>>>();
         for (var i = 0; i < Watchers; i++)
         {
             watchers.Add(await (transport switch
@@ -61,10 +61,13 @@ public sealed class ManyWatchersTests : IDisposable
 
         foreach (var next in watchers)
         {
-            foreach (var value in values)
+            var received = new List<string>();
+            while (received.Count < values.Count)
             {
-                Assert.True(value == await next().WaitAsync(Extended, Stop));
+                received.AddRange(await next().WaitAsync(Extended, Stop));
             }
+
+            Assert.True(received.SequenceEqual(values));
         }
 
         Assert.DoesNotContain("OutOfMemory", server.Log, StringComparison.Ordinal);
@@ -81,7 +84,7 @@ public sealed class ManyWatchersTests : IDisposable
         await server.Kv.PutAsync(new PutRequest { Key = Bytes("stalled"), Value = value }, cancellationToken: Stop);
         await server.Kv.PutAsync(new PutRequest { Key = Bytes("healthy"), Value = value }, cancellationToken: Stop);
 
-        Assert.Equal(ValueBytes, (await healthy().WaitAsync(Generous, Stop)).Length);
+        Assert.Equal(ValueBytes, Assert.Single(await healthy().WaitAsync(Generous, Stop)).Length);
         await Eventually.Holds("the budget is free", () => Task.FromResult(budget.Bytes == 0), Generous, Stop);
 
         // A client that reads within the grace period gets the event and the reason, and a later one a reset. Clients retry after both.
@@ -93,14 +96,48 @@ public sealed class ManyWatchersTests : IDisposable
         Assert.Contains(failure.StatusCode, (StatusCode[])[StatusCode.Unavailable, StatusCode.Internal]);
     }
 
-    private static string ValueIn(string json)
+    [Fact]
+    [Trait(Tier.Name, Tier.Full)]
+    public async Task A_slow_stream_keeps_its_memory_for_as_long_as_its_client_reads()
     {
-        var put = Assert.Single(JsonElement.Parse(json).GetProperty("result").GetProperty("events").EnumerateArray());
-        return Encoding.UTF8.GetString(put.GetProperty("kv").GetProperty("value").GetBytesFromBase64());
+        await using var server = await InProcessServer.Start(Stop, static options => options with { ResponseMemoryBytes = ValueBytes });
+        var budget = server.Services.GetRequiredService<WatchBudget>();
+        using var http2 = Channels.RawHttp2(server.Address);
+        var create = new WatchRequest { CreateRequest = new WatchCreateRequest { Key = Bytes("slow") } };
+        using var request = new HttpRequestMessage(HttpMethod.Post, "/etcdserverpb.Watch/Watch")
+        {
+            Version = http2.DefaultRequestVersion,
+            VersionPolicy = http2.DefaultVersionPolicy,
+            Content = new ByteArrayContent([0, 0, 0, 0, (byte)create.CalculateSize(), .. create.ToByteArray()]),
+        };
+        request.Content.Headers.ContentType = new("application/grpc");
+        using var response = await http2.SendAsync(request, HttpCompletionOption.ResponseHeadersRead, Stop);
+        var slow = await response.Content.ReadAsStreamAsync(Stop);
+        var waiting = await OverGrpc(new Watch.WatchClient(server.Channel), "waiting");
+        var value = ByteString.CopyFrom(new byte[ValueBytes]);
+        await server.Kv.PutAsync(new PutRequest { Key = Bytes("slow"), Value = value }, cancellationToken: Stop);
+        await server.Kv.PutAsync(new PutRequest { Key = Bytes("waiting"), Value = value }, cancellationToken: Stop);
+        await Eventually.Holds("a stream waits", () => Task.FromResult(budget.HasWaiters), Generous, Stop);
+
+        // The one response takes several times as long as a stream may stall.
+        var part = new byte[ValueBytes / 50];
+        for (var read = 0; read < ValueBytes; read += part.Length)
+        {
+            await slow.ReadExactlyAsync(part, Stop);
+            await Task.Delay(TimeSpan.FromMilliseconds(300), Stop);
+        }
+
+        Assert.Equal(ValueBytes, Assert.Single(await waiting().WaitAsync(Generous, Stop)).Length);
     }
 
-    // Each of these creates a watcher, and returns the function that reads its next value.
-    private async Task<Func<Task<string>>> OverGrpc(Watch.WatchClient client, string key)
+    private static string[] ValuesIn(string json)
+    {
+        var events = JsonElement.Parse(json).GetProperty("result").GetProperty("events").EnumerateArray();
+        return [.. events.Select(static put => Encoding.UTF8.GetString(put.GetProperty("kv").GetProperty("value").GetBytesFromBase64()))];
+    }
+
+    // Each of these creates a watcher, and returns the function that reads the values of its next response.
+    private async Task<Func<Task<string[]>>> OverGrpc(Watch.WatchClient client, string key)
     {
         var call = Own(client.Watch(cancellationToken: Stop));
         await call.RequestStream.WriteAsync(new WatchRequest { CreateRequest = new WatchCreateRequest { Key = Bytes(key) } }, Stop);
@@ -108,24 +145,24 @@ public sealed class ManyWatchersTests : IDisposable
         return async () =>
         {
             Assert.True(await call.ResponseStream.MoveNext(Stop));
-            return Assert.Single(call.ResponseStream.Current.Events).Kv.Value.ToStringUtf8();
+            return [.. call.ResponseStream.Current.Events.Select(static put => put.Kv.Value.ToStringUtf8())];
         };
     }
 
-    private async Task<Func<Task<string>>> OverJson(string address)
+    private async Task<Func<Task<string[]>>> OverJson(string address)
     {
-        var lines = await Lines(new HttpRequestMessage(HttpMethod.Post, $"{address}/v3/watch") { Content = new StringContent(CreateRequest) });
+        var lines = await Lines(new(HttpMethod.Post, $"{address}/v3/watch") { Content = new StringContent(CreateRequest) });
         await lines.ReadLineAsync(Stop);
-        return async () => ValueIn((await lines.ReadLineAsync(Stop))!);
+        return async () => ValuesIn((await lines.ReadLineAsync(Stop))!);
     }
 
-    private async Task<Func<Task<string>>> OverWebSocket(string endpoint)
+    private async Task<Func<Task<string[]>>> OverWebSocket(string endpoint)
     {
         var socket = Own(new ClientWebSocket { Options = { Proxy = null } });
         await socket.ConnectAsync(new Uri($"ws://{endpoint}/v3/watch"), Stop);
         await socket.SendAsync(Encoding.UTF8.GetBytes(CreateRequest), WebSocketMessageType.Text, endOfMessage: true, Stop);
         await Receive();
-        return async () => ValueIn(await Receive());
+        return async () => ValuesIn(await Receive());
 
         async Task<string> Receive()
         {
@@ -134,7 +171,7 @@ public sealed class ManyWatchersTests : IDisposable
         }
     }
 
-    private async Task<Func<Task<string>>> OverEventStream(string address)
+    private async Task<Func<Task<string[]>>> OverEventStream(string address)
     {
         const string Data = "data: ";
         var lines = await Lines(new HttpRequestMessage(HttpMethod.Get, $"{address}/kv/big?watch"));
@@ -144,7 +181,7 @@ public sealed class ManyWatchersTests : IDisposable
             {
                 if (line.StartsWith(Data, StringComparison.Ordinal))
                 {
-                    return JsonElement.Parse(line.AsSpan(Data.Length)).GetProperty("value").GetString()!;
+                    return [JsonElement.Parse(line.AsSpan(Data.Length)).GetProperty("value").GetString()!];
                 }
             }
 
