@@ -79,8 +79,7 @@ public sealed class LeadershipTests
             Times = Times with { ElectionTimeout = TimeSpan.FromHours(1) },
             MaxBatchBytes = 5 * SimulatedCluster.PayloadBytes,
         };
-        AllowOneCandidate(cluster);
-        await cluster.StartAll();
+        await cluster.StartAllAndElect(1);
         var leader = await cluster.Converge();
         var followers = cluster.Running.Where(process => process != leader).ToList();
         cluster.Network.BeforeDelivery = (to, _) => to == followers[0].Id ? throw new IOException("refused") : Task.CompletedTask;
@@ -94,17 +93,21 @@ public sealed class LeadershipTests
     }
 
     [Fact]
+    public async Task Members_vote_although_the_machine_has_run_for_less_than_the_election_timeout()
+    {
+        // Close to the longest timeout that the library supports.
+        await using var cluster = new SimulatedCluster(3) { Times = Times with { ElectionTimeout = TimeSpan.FromDays(15) } };
+        await cluster.StartAllAndElect(1);
+        Assert.Equal(1UL, (await cluster.Write()).Leader.Id);
+    }
+
+    [Fact]
     public async Task An_election_and_its_first_commit_do_not_wait_for_a_silent_voter()
     {
         // No request times out during the test.
         await using var cluster = new SimulatedCluster(3) { Times = Times with { ElectionTimeout = TimeSpan.FromHours(1) } };
         cluster.Isolate(3);
-        AllowOneCandidate(cluster);
-        await cluster.StartAll();
+        await cluster.StartAllAndElect(1);
         Assert.NotEqual(3UL, (await cluster.Write()).Leader.Id);
     }
-
-    // If a second founder deposed the first leader, the next election would wait for the election timeout.
-    private static void AllowOneCandidate(SimulatedCluster cluster) => cluster.Network.BeforeDelivery = static (_, request) =>
-        request is RaftRequest.PreVote { From: not 1 } ? throw new IOException("refused") : Task.CompletedTask;
 }

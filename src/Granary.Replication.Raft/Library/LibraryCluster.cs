@@ -34,6 +34,7 @@ internal sealed class LibraryCluster : RaftCluster<Peer>
         : base(new Settings(options))
     {
         AuditTrail = state;
+        LibraryTimers<Peer>.LastLeaderContact(this) = LibraryTimers<Peer>.Never;
         (_state, _log, _options, _transport, _promise, _logger) = (state, log, options, transport, promise, logger);
     }
 
@@ -259,7 +260,7 @@ internal sealed class LibraryCluster : RaftCluster<Peer>
     {
         if (LeadershipToken.IsCancellationRequested)
         {
-            LibraryTimers<Peer>.LastLeaderContact(this) = default;
+            LibraryTimers<Peer>.LastLeaderContact(this) = LibraryTimers<Peer>.Never;
         }
     }
 

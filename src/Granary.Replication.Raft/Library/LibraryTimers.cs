@@ -1,3 +1,4 @@
+using System.Diagnostics;
 using System.Runtime.CompilerServices;
 using DotNext.Diagnostics;
 using DotNext.Net.Cluster.Consensus.Raft;
@@ -8,6 +9,9 @@ namespace Granary.Replication.Raft.Library;
 internal static class LibraryTimers<TMember>
     where TMember : class, IRaftClusterMember, IDisposable
 {
+    /// <summary>A time that is longer ago than any election timeout. The default value is the machine's start, which may not be.</summary>
+    public static readonly Timestamp Never = Unsafe.BitCast<long, Timestamp>(-Stopwatch.Frequency * 365 * TimeSpan.SecondsPerDay);
+
     /// <summary>The follower's timeout, in milliseconds.</summary>
     [UnsafeAccessor(UnsafeAccessorKind.Field, Name = "electionTimeout")]
     public static extern ref int ElectionTimeout(RaftCluster<TMember> cluster);

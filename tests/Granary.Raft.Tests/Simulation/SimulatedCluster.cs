@@ -1,6 +1,7 @@
 using Granary.Mvcc.Errors;
 using Granary.Replication.Engines;
 using Granary.Replication.Raft.Storage;
+using Granary.Replication.Raft.Transport;
 using Granary.TestSupport;
 
 namespace Granary.Raft.Tests.Simulation;
@@ -66,6 +67,15 @@ internal sealed class SimulatedCluster : IAsyncDisposable
 
     /// <summary>Starts every member that is down.</summary>
     public Task StartAll() => Task.WhenAll(Members.Select(member => Start(member.Id)));
+
+    /// <summary>Starts every member. Only one can campaign, until <see cref="SimulatedNetwork.BeforeDelivery"/> is replaced.</summary>
+    /// <remarks>If a second founder deposed the first leader, the next election would wait for the election timeout.</remarks>
+    public Task StartAllAndElect(ulong candidate)
+    {
+        Network.BeforeDelivery = (_, request) =>
+            request is RaftRequest.PreVote && request.From != candidate ? throw new IOException("refused") : Task.CompletedTask;
+        return StartAll();
+    }
 
     public async Task Start(ulong id)
     {
