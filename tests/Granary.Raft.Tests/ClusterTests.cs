@@ -95,7 +95,9 @@ public sealed class ClusterTests
     public async Task A_leader_that_resigns_is_succeeded_without_the_election_timeout()
     {
         await using var cluster = new SimulatedCluster(5) { Times = new() { ElectionTimeout = TimeSpan.FromMinutes(10) } };
-        await cluster.StartAll();
+        await cluster.StartAllAndElect(1);
+        await cluster.Converge();
+        cluster.Network.BeforeDelivery = static (_, _) => Task.CompletedTask;
         for (var transfers = 0; transfers < 3; transfers++)
         {
             var (leader, _) = await cluster.Write();

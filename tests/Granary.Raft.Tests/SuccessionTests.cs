@@ -38,6 +38,26 @@ public sealed class SuccessionTests
         Assert.Empty(cluster.Checker.Violations);
     }
 
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public async Task A_campaign_that_was_pending_at_a_resignation_does_not_overtake_the_successor(bool isOfOldLeader)
+    {
+        await using var cluster = new SimulatedCluster(3) { Times = new() { ElectionTimeout = TimeSpan.FromMinutes(10) } };
+        await cluster.StartAllAndElect(1);
+        var leader = await cluster.Converge();
+        var (term, rival) = (leader.Log.Term, isOfOldLeader ? leader : cluster.ProcessOf(2)!);
+        var released = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
+        cluster.Network.BeforeDelivery = (_, request) => request is RaftRequest.PreVote { From: 3 } ? released.Task : Task.CompletedTask;
+
+        await leader.Term!.Resign(3);
+        await rival.Node.CampaignInTurn(leader: 0, term, Stop);
+        released.SetResult();
+
+        Assert.Equal(3UL, (await cluster.Write()).Leader.Id);
+        Assert.Empty(cluster.Checker.Violations);
+    }
+
     [Fact]
     public async Task A_chosen_successor_asks_the_voters_that_it_could_not_reach_earlier()
     {

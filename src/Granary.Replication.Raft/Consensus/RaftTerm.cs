@@ -95,6 +95,7 @@ public sealed class RaftTerm
             return;
         }
 
+        _cluster.DeferToSuccessor(Number);
         await _cluster.Resign();
         if (Lost.IsCancellationRequested)
         {

@@ -6,6 +6,7 @@ using Granary.Mvcc.Errors;
 using Granary.Replication.Raft.Startup;
 using Granary.Replication.Raft.Storage;
 using Granary.Replication.Raft.Transport;
+using Granary.Replication.Roles;
 using Microsoft.Extensions.Logging;
 
 namespace Granary.Replication.Raft.Library;
@@ -24,7 +25,9 @@ internal sealed class LibraryCluster : RaftCluster<Peer>
     private readonly ILogger _logger;
     private readonly SemaphoreSlim _voterChange = new(1);
     private readonly Signal _votersApplied = new();
+    private readonly LastTime _transferred = new();
     private volatile VoterSet? _appliedVoters;
+    private long _transferredTerm;
     private long _rejectedTerm;
     private bool _isStartingCampaign;
     private Task _background = Task.CompletedTask;
@@ -45,11 +48,14 @@ internal sealed class LibraryCluster : RaftCluster<Peer>
     public Ballots Ballots { get; } = new();
 
     /// <summary>False while the library's member list lags the log. A candidate could otherwise lag by two voter changes, and win with a disjoint quorum.</summary>
-    public bool MayCampaign => HasCurrentVoters && !_promise.IsInForce;
+    public bool MayCampaign => HasCurrentVoters && !_promise.IsInForce && !IsDeferring;
 
     protected override ILogger Logger => _logger;
 
     private bool HasCurrentVoters => ReferenceEquals(_appliedVoters, _log.Voters);
+
+    private bool IsDeferring =>
+        _log.Term <= Interlocked.Read(ref _transferredTerm) && _transferred.IsWithin(_options.Times.ElectionTimeout / 2);
 
     /// <summary>Whether an exception of the library means that this member is no longer the leader.</summary>
     public static bool IsEndOfTerm(Exception exception) => exception is NotLeaderException or ObjectDisposedException;
@@ -155,6 +161,14 @@ internal sealed class LibraryCluster : RaftCluster<Peer>
         {
             // The node is stopping, which also ends its term.
         }
+    }
+
+    /// <summary>Leaves the election after a term to its leader's chosen successor, for half an election timeout.</summary>
+    /// <remarks>A resignation ends the promises, so a campaign that is still pending from an earlier election could win first.</remarks>
+    public void DeferToSuccessor(long term)
+    {
+        Interlocked.Exchange(ref _transferredTerm, term);
+        _transferred.Note();
     }
 
     /// <summary>Starts an election without waiting for the election timeout. The library has no such operation, so its timer is restarted with no delay.</summary>

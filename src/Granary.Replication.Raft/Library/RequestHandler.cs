@@ -74,6 +74,11 @@ internal sealed class RequestHandler(LibraryCluster cluster, RaftLog log, VotePr
     private async Task<RaftResponse> Release(RaftRequest.Resigned request)
     {
         _resignedTerm = request.Term;
+        if (request.Successor != 0 && request.Successor != options.MemberId)
+        {
+            cluster.DeferToSuccessor(request.Term);
+        }
+
         promise.Release();
         if (request.Successor == options.MemberId)
         {
