@@ -2,6 +2,7 @@ using System.Collections.Concurrent;
 using DotNext.Net.Cluster.Consensus.Raft;
 using Granary.Raft.Tests.Simulation;
 using Granary.Replication.Engines;
+using Granary.Replication.Raft.Consensus;
 using Granary.Replication.Raft.Library;
 using Granary.Replication.Raft.Startup;
 using Granary.Replication.Raft.Storage;
@@ -66,6 +67,26 @@ public sealed class RequestTests
         await cluster.Start(3);
         await cluster.Converge();
         Assert.Equal(cluster.MaxBatchBytes, sizes.Max());
+    }
+
+    [Fact]
+    public async Task A_follower_commits_no_entry_after_the_last_one_of_the_request()
+    {
+        await using var cluster = new SimulatedCluster(3) { Times = Slow };
+        using var log = new RaftLog(cluster[1].Disk.Open);
+        await log.Bootstrap(new VoterSet([1, 2, 3]));
+        var transport = new Recorder(static _ => throw new IOException("refused"));
+        await using var node = await RaftNode.Start(log, new RaftOptions(1, Slow), transport, snapshots: null!, NullLogger.Instance, Stop);
+        var entry = new RaftEntry(2, EntryKind.Data, default);
+        await node.Handle(new RaftRequest.Append(From: 2, Term: 2, PreviousIndex: 1, PreviousTerm: 1, [entry, entry], CommitIndex: 1));
+
+        // The next leader has committed another entry at index 3, and its batch ends before that one.
+        var batch = new RaftRequest.Append(From: 3, Term: 3, PreviousIndex: 1, PreviousTerm: 1, [entry], CommitIndex: 3);
+        Assert.True((await node.Handle(batch)).IsAccepted);
+        Assert.Equal(2, log.CommitIndex);
+
+        Assert.True((await node.Handle(batch with { Entries = [] })).IsAccepted);
+        Assert.Equal(2, log.CommitIndex);
     }
 
     [Fact]

@@ -104,7 +104,9 @@ internal sealed class RequestHandler(LibraryCluster cluster, RaftLog log, VotePr
             request = request with { PreviousIndex = committed, PreviousTerm = term, Entries = [.. request.Entries.Skip(skipped)] };
         }
 
-        var response = await cluster.Handle(request);
+        // This log is known to match the leader's only up to the end of the request. A later entry may be a deposed leader's.
+        var commitIndex = Math.Min(request.CommitIndex, request.PreviousIndex + request.Entries.Count);
+        var response = await cluster.Handle(request with { CommitIndex = commitIndex });
         return response.IsAccepted ? response : response with { LastPossibleMatch = log.LastPossibleMatch(request.PreviousIndex) };
     }
 
