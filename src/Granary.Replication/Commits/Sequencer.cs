@@ -1,4 +1,3 @@
-using System.Collections.Concurrent;
 using Google.Protobuf;
 using Granary.Mvcc.Auth;
 using Granary.Mvcc.Errors;
@@ -49,12 +48,10 @@ namespace Granary.Replication.Commits;
 internal sealed class Sequencer(ReplicaState state, QuotaCounters quotas)
 {
     private readonly LeaseFences _leases = new();
+    private readonly FencedWrites _fenced = new();
 
     // What the unpublished batches add to the usage of each quota's prefix.
     private readonly Dictionary<ByteString, DataSize> _unappliedUsage = new(KeyComparer.Instance);
-
-    // Kept for the whole term. Each failed connection adds only the writes that were in flight on it.
-    private readonly ConcurrentDictionary<(ulong Process, long Sequence), bool> _fenced = new();
     private RangeMap _ranges = state.Ranges!;
     private LimitSet _limits = state.Limits;
     private long _compactedRevision = state.CompactedRevision;
@@ -67,7 +64,7 @@ internal sealed class Sequencer(ReplicaState state, QuotaCounters quotas)
     public long LastRevision { get; private set; } = state.Revision;
 
     /// <summary>Whether a write was fenced. Any thread may ask.</summary>
-    public bool IsFenced(ulong process, long sequence) => _fenced.ContainsKey((process, sequence));
+    public bool IsFenced(ulong process, long sequence) => _fenced.Contains(process, sequence);
 
     /// <summary>Stops accounting for a record. The replica must publish it before the next one is sequenced.</summary>
     public void OnApplied(PendingRecord pending)
@@ -89,7 +86,7 @@ internal sealed class Sequencer(ReplicaState state, QuotaCounters quotas)
         switch (pending)
         {
             case PendingFence { Origin: { } fenced } when fenced.Term == term:
-                _fenced[(fenced.Process, fenced.Sequence)] = true;
+                _fenced.Add(fenced.Process, fenced.Sequence);
                 return null;
 
             case PendingAdminRecord { Content: LeaseCheckpointRecord checkpoint } when checkpoint.Term != term:

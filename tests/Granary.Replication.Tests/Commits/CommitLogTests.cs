@@ -395,6 +395,22 @@ public sealed class CommitLogTests : IDisposable
     }
 
     [Fact]
+    public async Task Old_fences_are_merged_into_a_watermark_of_their_process()
+    {
+        using var log = CommitLog.Open(new MemoryRecordLog(), _replica, new CommitLogOptions(), NullLogger.Instance);
+        var fenced = Enumerable.Range(1, FencedWrites.Capacity + 100).Select(i => new WriteOrigin(Process: 1, 2 * i, log.Term)).ToList();
+        foreach (var origins in fenced.Chunk(100))
+        {
+            await Task.WhenAll(origins.Select(log.Fence));
+        }
+
+        Assert.All(fenced, origin => Assert.True(log.IsFenced(origin)));
+        Assert.True(log.IsFenced(new WriteOrigin(Process: 1, Sequence: 199, log.Term)));
+        Assert.False(log.IsFenced(new WriteOrigin(Process: 1, Sequence: 201, log.Term)));
+        Assert.False(log.IsFenced(new WriteOrigin(Process: 2, Sequence: 2, log.Term)));
+    }
+
+    [Fact]
     public async Task Overlapping_groups_become_visible_in_order_and_a_failure_fails_all_later_ones()
     {
         var records = new DistantRecords();
