@@ -11,7 +11,7 @@ public interface IRecordLog : IDisposable
     /// <summary>Canceled when another process may append. This instance is then unusable.</summary>
     CancellationToken Lost => CancellationToken.None;
 
-    /// <summary>Whether this process is currently the only one that can append.</summary>
+    /// <summary>Whether a quorum, or the database, has responded to this leader within the election timeout.</summary>
     bool IsLeading => true;
 
     /// <summary>

@@ -19,6 +19,7 @@ public sealed partial class PostgresLeadership : IDisposable
     private static readonly TimeSpan ResponsiveWithin = TimeSpan.FromSeconds(2);
 
     private readonly LastTime _acknowledged = new();
+    private readonly LastTime _confirmed = new();
     private readonly PostgresDatabase _database;
     private readonly ClusterTimes _times;
     private readonly TimeProvider _clock;
@@ -47,9 +48,10 @@ public sealed partial class PostgresLeadership : IDisposable
         LastIndex = row.LastIndex;
         _lease = new LeaderLease(times.ElectionTimeout, clock, _lost.Token);
         _check = new TermCheck(database, row, times.HeartbeatInterval);
-        _confirmation = new LeaderConfirmation(_check.Run, _lease, times, _lost.Token);
+        _confirmation = new LeaderConfirmation(CheckTerm, _lease, times, _lost.Token);
         _lease.Extend(sentAt);
         _acknowledged.Note();
+        _confirmed.Note();
         Log.Leads(logger, database.Location, Term, LastIndex);
         _thread = new Thread(Beat) { IsBackground = true, Name = "granary leadership", Priority = ThreadPriority.AboveNormal };
         _thread.Start();
@@ -76,8 +78,9 @@ public sealed partial class PostgresLeadership : IDisposable
     /// <summary>The member that should take over when this leader resigns, or 0 for any.</summary>
     public ulong Successor { get; set; }
 
-    /// <summary>Whether the leader lease is valid now.</summary>
-    public bool HasLease => _lease.Holds;
+    /// <summary>Whether the database has acknowledged a heartbeat, an append or a check of this term within the election timeout.</summary>
+    /// <remarks>The lease counts from when a heartbeat was sent. Slow commits make it lapse while the leader keeps appending.</remarks>
+    public bool IsConfirmed => _confirmed.IsWithin(_times.ElectionTimeout) && _lostReason is null && !Volatile.Read(ref _hasResigned);
 
     /// <summary>Whether the database has acknowledged a recent heartbeat.</summary>
     internal bool IsDatabaseResponsive => _acknowledged.IsWithin(ResponsiveWithin + _times.HeartbeatInterval);
@@ -115,6 +118,7 @@ public sealed partial class PostgresLeadership : IDisposable
     /// </summary>
     public void MarkPublished(long index)
     {
+        _confirmed.Note();
         if (Interlocked.Exchange(ref _publishedIndex, index) <= LastIndex)
         {
             _isBeatDue.Set();
@@ -188,6 +192,17 @@ public sealed partial class PostgresLeadership : IDisposable
         return session.Sql(sql, [Term, LeaderId, Interlocked.Read(ref _publishedIndex)]) with { IsFrequent = true };
     }
 
+    private async Task<bool> CheckTerm(CancellationToken cancellationToken)
+    {
+        var isCurrent = await _check.Run(cancellationToken);
+        if (isCurrent)
+        {
+            _confirmed.Note();
+        }
+
+        return isCurrent;
+    }
+
     private void Beat()
     {
         PostgresSession? session = null;
@@ -208,6 +223,7 @@ public sealed partial class PostgresLeadership : IDisposable
 
                 _lease.Extend(sentAt);
                 _acknowledged.Note();
+                _confirmed.Note();
                 if (isCutOff)
                 {
                     isCutOff = false;

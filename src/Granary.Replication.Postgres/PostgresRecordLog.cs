@@ -58,7 +58,7 @@ public sealed class PostgresRecordLog : IRecordLog
 
     public CancellationToken Lost => _leadership.Lost;
 
-    public bool IsLeading => _leadership.HasLease;
+    public bool IsLeading => _leadership.IsConfirmed;
 
     public ValueTask ConfirmLeadership(CancellationToken cancellationToken) => _leadership.ConfirmLeadership(cancellationToken);
 

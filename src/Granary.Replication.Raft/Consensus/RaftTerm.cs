@@ -35,6 +35,10 @@ public sealed class RaftTerm
     /// <summary>Whether no other member can be the leader now.</summary>
     public bool HasLease => _lease.Holds;
 
+    /// <summary>Whether a majority of the voters have responded within the election timeout.</summary>
+    /// <remarks>The lease counts from the start of a round. Slow flushes make it lapse while the leader keeps committing.</remarks>
+    public bool HasQuorum => HasLease || (!Lost.IsCancellationRequested && IsMajorityActive());
+
     /// <summary>The time between calls of <see cref="ProposePipelined"/>; null while the voters are too near for it to pay.</summary>
     public TimeSpan? PipelineInterval => _pipeline.Interval;
 
@@ -106,6 +110,12 @@ public sealed class RaftTerm
 
         async Task Notify(ulong member) => await ((Task)_cluster.NewLink(member).Send(new RaftRequest.Resigned(_options.MemberId, Number, successor), CancellationToken.None))
             .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+    }
+
+    private bool IsMajorityActive()
+    {
+        var voters = _log.Voters.Ids;
+        return voters.Count(id => id == _options.MemberId || IsActive(id)) > voters.Count / 2;
     }
 
     private async Task UpdateSuccessor(ulong successor)

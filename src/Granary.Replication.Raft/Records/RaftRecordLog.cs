@@ -40,7 +40,7 @@ internal sealed class RaftRecordLog(
 
     public CancellationToken Lost => lost;
 
-    public bool IsLeading => term.HasLease;
+    public bool IsLeading => term.HasQuorum;
 
     public TimeSpan? PipelineInterval => term.PipelineInterval;
 

@@ -18,7 +18,10 @@ public interface ICommitLog
     /// <summary>The reason why writes that need disk space are temporarily rejected, or null.</summary>
     string? Shortage { get; }
 
-    /// <summary>Whether this process is currently the only one that can write.</summary>
+    /// <summary>
+    /// Whether this process is the leader, and a quorum or the database has responded to it within the election timeout. Safety must not
+    /// depend on it: see <see cref="ConfirmLeadership"/>.
+    /// </summary>
     bool IsLeading { get; }
 
     /// <summary>Whether the log currently starts a batch without waiting for the previous one to become durable.</summary>

@@ -1,0 +1,63 @@
+using Google.Protobuf;
+
+namespace Granary.Cluster.Tests;
+
+/// <summary>A cluster whose flushes take most of the election timeout keeps its leader, so its leases must expire.</summary>
+[Trait(Tier.Name, Tier.Full)]
+public sealed class SlowFlushTests : GroupTest
+{
+    // The election timeout is three seconds. A heartbeat waits for the previous round too, which takes longer than the leader lease lasts.
+    private static readonly TimeSpan FlushTime = TimeSpan.FromSeconds(2);
+
+    [Fact]
+    public async Task A_lease_expires_although_the_disks_of_all_Raft_members_are_slow()
+    {
+        var group = await StartThree(ClusterEngine.Raft);
+        var leader = await group.AwaitLeader(Generous, Stop);
+        await PutWithLease(leader);
+
+        await using var first = await SlowFlushes.Begin(group.Servers[0], FlushTime, Stop, "granary raft");
+        await using var second = await SlowFlushes.Begin(group.Servers[1], FlushTime, Stop, "granary raft");
+        await using var third = await SlowFlushes.Begin(group.Servers[2], FlushTime, Stop, "granary raft");
+        await AssertExpiresDuringWrites(leader);
+    }
+
+    [Fact]
+    public async Task A_lease_expires_although_the_heartbeats_to_PostgreSQL_are_slow()
+    {
+        var group = Own(await PostgresGroup.Start(1, hasWires: false, diskMebibytes: null, Stop, "--election-timeout=1000"));
+        await PutWithLease(group.Servers[0]);
+
+        await group.Database.Execute(
+            """
+            CREATE FUNCTION slow() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN PERFORM pg_sleep(0.85); RETURN NEW; END';
+            CREATE TRIGGER slow BEFORE UPDATE ON granary.leadership FOR EACH ROW EXECUTE FUNCTION slow();
+            """,
+            Stop);
+        await AssertExpiresDuringWrites(group.Servers[0]);
+    }
+
+    private static async Task PutWithLease(Server server)
+    {
+        var lease = await new Lease.LeaseClient(server.Channel).LeaseGrantAsync(new() { TTL = 10 }, cancellationToken: Stop);
+        var put = new PutRequest { Key = ByteString.CopyFromUtf8("leased"), Lease = lease.ID };
+        await new KV.KVClient(server.Channel).PutAsync(put, cancellationToken: Stop);
+    }
+
+    private static async Task AssertExpiresDuringWrites(Server leader)
+    {
+        var term = (await StatusOf(leader)).RaftTerm;
+        await Task.WhenAll(WriteUntilExpiry("a"), WriteUntilExpiry("b"));
+        Assert.Equal(term, (await StatusOf(leader)).RaftTerm);
+
+        Task WriteUntilExpiry(string key) => Eventually.Holds(
+            "the lease has expired",
+            async () =>
+            {
+                await Put(leader, key, "");
+                return await Get(leader, "leased", isSerializable: true) is null;
+            },
+            Generous,
+            Stop);
+    }
+}
