@@ -52,7 +52,7 @@ internal sealed class Following(PostgresDatabase database, Replica replica, Foll
         else if (!isFirstPoll && (isAnother || row.Beats != _beats))
         {
             // The first poll is no heartbeat: the row may be from a dead leader, including an earlier run of this member.
-            known.LastHeartbeat.Note();
+            known.RecordHeartbeat();
         }
 
         _beats = row.Beats;
@@ -92,7 +92,7 @@ internal sealed class Following(PostgresDatabase database, Replica replica, Foll
 
         var now = BootClock.Instance.GetTimestamp();
         _taken.Note();
-        known.LastHeartbeat.Note();
+        known.RecordHeartbeat();
 
         // Limit the cleanup time, so that records that arrive in the meantime are not delayed.
         while (follower.CleanUp() && BootClock.Instance.GetElapsedTime(now) < CleanupTimeSlice)

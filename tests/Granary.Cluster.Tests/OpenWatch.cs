@@ -6,9 +6,9 @@ namespace Granary.Cluster.Tests;
 /// <summary>A watch of one key that does not reconnect, so that it fails if its member closes the connection.</summary>
 internal sealed class OpenWatch(AsyncDuplexStreamingCall<WatchRequest, WatchResponse> call) : IDisposable
 {
-    public static async Task<OpenWatch> Start(Server server, string key)
+    public static async Task<OpenWatch> Start(Server server, string key, Metadata? headers = null)
     {
-        var call = new Watch.WatchClient(server.Channel).Watch(deadline: DateTime.UtcNow.AddMinutes(5));
+        var call = new Watch.WatchClient(server.Channel).Watch(headers, deadline: DateTime.UtcNow.AddMinutes(5));
         await call.RequestStream.WriteAsync(new WatchRequest { CreateRequest = new() { Key = ByteString.CopyFromUtf8(key) } });
         var watch = new OpenWatch(call);
         Assert.True((await watch.Next()).Created);

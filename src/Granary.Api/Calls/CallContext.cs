@@ -13,7 +13,7 @@ namespace Granary.Api.Calls;
 /// <param name="method">The method's path, such as <c>/etcdserverpb.KV/Put</c>.</param>
 internal abstract class CallContext(string method)
 {
-    /// <summary>The metadata key with which a client asks for an immediate error while there is no leader.</summary>
+    /// <summary>The metadata key with which a client asks for an error if there is no leader, and no failover in progress.</summary>
     public const string RequireLeaderKey = "hasleader";
 
     /// <summary>The metadata key of the auth token. <c>authorization</c> is accepted too.</summary>

@@ -106,8 +106,9 @@ internal sealed class RequestPipeline(
         {
             failure = new EtcdException(LearnerError(call.ClientVersion));
         }
-        else if (!leadership.IsLeaderAlive && call.RequiresLeader)
+        else if (!leadership.IsLeaderAlive && call.RequiresLeader && !await leadership.WaitForFailover(call.CancellationToken))
         {
+            // etcd's Go client does not retry a watch after this error, so a failover alone must not cause it.
             failure = new EtcdException(EtcdError.NoLeader);
         }
         else if (call.ExternalToken is TokenVerdict.Rejected { Failure: { } unverifiable })

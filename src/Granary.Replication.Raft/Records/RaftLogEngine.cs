@@ -98,7 +98,7 @@ internal sealed partial class RaftLogEngine(
     {
         if (known.Leader is { IsOwn: false, Over.IsCancellationRequested: false } leader && leader.Term == term)
         {
-            known.LastHeartbeat.Note();
+            known.RecordHeartbeat();
         }
     }
 
@@ -121,7 +121,7 @@ internal sealed partial class RaftLogEngine(
             known.Begin(state.Term, state.LeaderId, leader.Id, leader.Silo, isOwn: false);
             if (news.LastRequest.IsWithin(options.Times.HeartbeatInterval))
             {
-                known.LastHeartbeat.Note();
+                known.RecordHeartbeat();
             }
 
             _notified.Forget();

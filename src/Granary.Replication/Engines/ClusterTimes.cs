@@ -12,6 +12,9 @@ public sealed record ClusterTimes
     /// <summary>Whether the leader serves linearizable reads from its lease, which trusts its clock, without a round trip.</summary>
     public bool ReadsByLease { get; init; }
 
+    /// <summary>How long after a leader's last heartbeat a member still expects a successor: three election timeouts, as in etcd.</summary>
+    public TimeSpan FailoverTimeout => 3 * ElectionTimeout;
+
     /// <summary>How long a request waits for a leader: five seconds plus two election timeouts, as in etcd.</summary>
     public TimeSpan RequestTimeout => TimeSpan.FromSeconds(5) + (2 * ElectionTimeout);
 }

@@ -21,6 +21,13 @@ public interface ILeadership
     /// <summary>Whether the leader is sending heartbeats.</summary>
     bool IsLeaderAlive { get; }
 
+    /// <summary>Whether this member has been without a leader for longer than a failover takes.</summary>
+    bool IsFailoverOverdue => !IsLeaderAlive;
+
+    /// <summary>Waits for a leader's heartbeat, for as long as a failover may be in progress. Cancellation ends the wait.</summary>
+    /// <returns>Whether a leader is alive.</returns>
+    ValueTask<bool> WaitForFailover(CancellationToken cancellationToken) => new(IsLeaderAlive);
+
     /// <summary>Waits for a leader that sends heartbeats and serves requests, and returns it.</summary>
     /// <exception cref="Mvcc.Errors.EtcdException">No such leader appeared before the timeout.</exception>
     ValueTask<Leader> WaitForLeader(CancellationToken cancellationToken);

@@ -16,6 +16,9 @@ public sealed class KnownLeader : IDisposable
     /// <summary>The time of the leader's last heartbeat.</summary>
     public LastTime LastHeartbeat { get; } = new();
 
+    /// <summary>When any leader, including this process, was last known to be alive. It is never reset.</summary>
+    public LastTime LastAlive { get; } = new();
+
     /// <summary>Completes at the next change. A caller that reads this before it reads the leader misses no change.</summary>
     public Task NextChange => _changed.Next;
 
@@ -27,6 +30,12 @@ public sealed class KnownLeader : IDisposable
         {
             await changed.WaitAsync(cancellationToken);
         }
+    }
+
+    public void RecordHeartbeat()
+    {
+        LastAlive.Note();
+        LastHeartbeat.Note();
     }
 
     /// <summary>Ends the term, and cancels the calls that wait for its leader.</summary>

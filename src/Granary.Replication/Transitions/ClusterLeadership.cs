@@ -18,7 +18,27 @@ internal sealed class ClusterLeadership(RoleLoop roles, ILogEngine engine, Known
 
     public bool IsLeaderAlive => Leader.IsOwn ? roles.Leading?.IsLeading is true : known.LastHeartbeat.IsWithin(times.ElectionTimeout / 2);
 
+    public bool IsFailoverOverdue => !IsLeaderAlive && !known.LastAlive.IsWithin(times.FailoverTimeout);
+
     public ValueTask<Leader> WaitForLeader(CancellationToken cancellationToken) => Leader is var leader && CanServe(leader) ? new(leader) : AwaitLeader(cancellationToken);
+
+    public async ValueTask<bool> WaitForFailover(CancellationToken cancellationToken)
+    {
+        var start = BootClock.Instance.GetTimestamp();
+        for (var changed = known.NextChange; !IsLeaderAlive; changed = known.NextChange)
+        {
+            // A process that was paused has not read the heartbeats yet, so every call waits briefly.
+            var hasWaited = BootClock.Instance.GetElapsedTime(start) >= 2 * times.HeartbeatInterval;
+            if ((hasWaited && IsFailoverOverdue) || roles.Failure is not null || cancellationToken.IsCancellationRequested)
+            {
+                return false;
+            }
+
+            await changed.WaitAsync(times.HeartbeatInterval, cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        }
+
+        return true;
+    }
 
     public void ReportUnreachable(Leader leader)
     {

@@ -170,7 +170,7 @@ public sealed partial class RoleLoop : IDisposable
         try
         {
             Task<ulong>[] successors = [_transfer.Requested, term.PreferredSuccessor];
-            Task.WaitAny([log.Failed, watchdog.HandedOver, .. successors], _stopping.Token);
+            WaitWhileLeading(log, [log.Failed, watchdog.HandedOver, .. successors]);
             term.Successor = Array.Find(successors, static one => one.IsCompletedSuccessfully)?.Result ?? 0;
         }
         catch (OperationCanceledException)
@@ -195,5 +195,17 @@ public sealed partial class RoleLoop : IDisposable
 
         // Resign immediately, because the followers are waiting.
         term.Dispose();
+    }
+
+    private void WaitWhileLeading(CommitLog log, Task[] ends)
+    {
+        do
+        {
+            if (log.IsLeading)
+            {
+                _known.LastAlive.Note();
+            }
+        }
+        while (Task.WaitAny(ends, (int)_times.HeartbeatInterval.TotalMilliseconds, _stopping.Token) < 0);
     }
 }

@@ -30,6 +30,8 @@ public sealed class SoleLeadership : ILeadership, IDisposable
 
     public bool IsLeaderAlive => _cluster?.IsLeaderAlive ?? _log.Failure is null;
 
+    public bool IsFailoverOverdue => _cluster?.IsFailoverOverdue ?? !IsLeaderAlive;
+
     /// <summary>Ends the single server's term. This process must be the cluster's only member.</summary>
     public void ContinueAs(ILeadership cluster)
     {
@@ -39,6 +41,9 @@ public sealed class SoleLeadership : ILeadership, IDisposable
 
     public ValueTask<Leader> WaitForLeader(CancellationToken cancellationToken) =>
         _cluster?.WaitForLeader(cancellationToken) ?? new(Leader);
+
+    public ValueTask<bool> WaitForFailover(CancellationToken cancellationToken) =>
+        _cluster?.WaitForFailover(cancellationToken) ?? new(IsLeaderAlive);
 
     public void ReportUnreachable(Leader leader) => _cluster?.ReportUnreachable(leader);
 
