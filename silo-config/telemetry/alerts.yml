@@ -69,7 +69,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "Flushes of {{ $labels.instance }} take {{ $value | humanizeDuration }} (p99)."
-          description: "Every write waits for a flush. The disk is slow, or is shared with a write-heavy workload."
+          description: "Every write waits for the flushes of the leader and of a majority. This member's disk, or its database, is slow or is shared with a write-heavy workload."
 
       - alert: GranaryFailedCalls
         expr: |

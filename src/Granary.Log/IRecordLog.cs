@@ -14,6 +14,9 @@ public interface IRecordLog : IDisposable
     /// <summary>Whether a quorum, or the database, has responded to this leader within the election timeout.</summary>
     bool IsLeading => true;
 
+    /// <summary>Whether the log reports the metrics of its disk writes itself, so that its writer must not.</summary>
+    bool MeasuresFlushes => false;
+
     /// <summary>
     /// How long after <see cref="BeginFlush"/> the next flush should start; null if flushes should not overlap. Any thread may ask.
     /// </summary>

@@ -1,5 +1,6 @@
 using System.Diagnostics.Metrics;
 using System.Globalization;
+using Granary.Replication.Commits;
 using Granary.Replication.Raft.Membership;
 
 namespace Granary.Replication.Raft;
@@ -11,6 +12,7 @@ public static class RaftMetrics
 
     internal static void Observe(RaftMember member, IMeterFactory meters)
     {
+        member.Log.ReportTo(new CommitLogMetrics(meters));
         var meter = meters.Create(MeterName);
         meter.CreateObservableGauge("granary.raft.voters", () => member.Log.Voters.Ids.Count, description: "Members that vote, including witnesses.");
         meter.CreateObservableGauge(

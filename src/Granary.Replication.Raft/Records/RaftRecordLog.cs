@@ -42,6 +42,9 @@ internal sealed class RaftRecordLog(
 
     public bool IsLeading => term.HasQuorum;
 
+    // The journal measures this member's own disk, in every role.
+    public bool MeasuresFlushes => true;
+
     public TimeSpan? PipelineInterval => term.PipelineInterval;
 
     public ValueTask ConfirmLeadership(CancellationToken cancellationToken) => term.ConfirmLeadership(cancellationToken);

@@ -1,6 +1,7 @@
 using System.Buffers;
 using System.Diagnostics;
 using Granary.Log;
+using Granary.Replication.Commits;
 using Granary.Storage.Binary;
 
 namespace Granary.Replication.Raft.Storage;
@@ -23,6 +24,7 @@ internal sealed class Journal : IDisposable
     private long _lastPosition;
     private long _durablePosition;
     private volatile bool _isClosing;
+    private volatile CommitLogMetrics? _metrics;
 
     // The flush in progress or the last one, with its last position; and the flush that will take the staged frames.
     private (long Through, Task Task) _flushing;
@@ -43,6 +45,9 @@ internal sealed class Journal : IDisposable
     public FlushTimes Flushes { get; } = new();
 
     public int MaxPayloadBytes => _records.MaxRecordBytes - JournalFrame.MaxEntryHeadBytes;
+
+    /// <summary>Reports the flushes from now on.</summary>
+    public void ReportTo(CommitLogMetrics metrics) => _metrics = metrics;
 
     /// <summary>Stages a frame, and returns its position.</summary>
     public long Stage(JournalFrame frame)
@@ -91,6 +96,8 @@ internal sealed class Journal : IDisposable
         {
             while (Take(out flush) is { } frames)
             {
+                var start = Stopwatch.GetTimestamp();
+                var bytes = 0L;
                 foreach (var frame in frames)
                 {
                     head.Clear();
@@ -99,11 +106,14 @@ internal sealed class Journal : IDisposable
                     record.Write(head.Written);
                     record.Write(payload.Span);
                     _records.EndRecord();
+                    bytes += head.Written.Length + payload.Length;
                 }
 
-                var start = Stopwatch.GetTimestamp();
+                var written = Stopwatch.GetTimestamp();
                 _records.Flush();
-                Flushes.Record(Stopwatch.GetElapsedTime(start));
+                var duration = Stopwatch.GetElapsedTime(written);
+                Flushes.Record(duration);
+                _metrics?.RecordFlush(Stopwatch.GetElapsedTime(start, written), duration, bytes);
                 lock (_gate)
                 {
                     _durablePosition = _flushing.Through;

@@ -1,5 +1,6 @@
 using Granary.Log;
 using Granary.Mvcc.Errors;
+using Granary.Replication.Commits;
 
 namespace Granary.Replication.Raft.Storage;
 
@@ -184,6 +185,9 @@ public sealed class RaftLog : IDisposable
     }
 
     public void Dispose() => _journal.Dispose();
+
+    /// <inheritdoc cref="Journal.ReportTo"/>
+    internal void ReportTo(CommitLogMetrics metrics) => _journal.ReportTo(metrics);
 
     /// <summary>The term of an entry; null if it has been trimmed or does not exist.</summary>
     internal long? TermAt(long index)

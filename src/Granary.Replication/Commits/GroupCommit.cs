@@ -77,7 +77,6 @@ internal sealed partial class GroupCommit
         {
             group.WrittenAt = Stopwatch.GetTimestamp();
             group.Span?.SetTag("granary.revision", _sequencer.LastRevision);
-            _metrics.Write.Record(Stopwatch.GetElapsedTime(group.StartedAt, group.WrittenAt).TotalSeconds);
             group.Durable = _records.BeginFlush();
         }
 
@@ -130,24 +129,26 @@ internal sealed partial class GroupCommit
     private void Publish(Group group, FullStoreRetry retry)
     {
         var flushed = Stopwatch.GetTimestamp();
-        _metrics.Flush.Record(Stopwatch.GetElapsedTime(group.WrittenAt, flushed).TotalSeconds);
+        if (!_records.MeasuresFlushes)
+        {
+            var write = Stopwatch.GetElapsedTime(group.StartedAt, group.WrittenAt);
+            _metrics.RecordFlush(write, Stopwatch.GetElapsedTime(group.WrittenAt, flushed), group.Bytes);
+        }
+
         _metrics.GroupCommits.Record(group.Commits);
-        _metrics.Bytes.Add(group.Bytes);
         _space.ClearShortage();
 
         Activity.Current = group.Span;
         _applies.Begin();
         Apply(group.Records, retry, group.Span);
         _applies.End();
-        _metrics.Apply.Record(Stopwatch.GetElapsedTime(flushed).TotalSeconds);
-        if (Stopwatch.GetElapsedTime(group.StartedAt) is var took && took > _slowThreshold)
+        var took = Stopwatch.GetElapsedTime(group.StartedAt);
+        var isSlow = took > _slowThreshold;
+        _metrics.RecordApply(Stopwatch.GetElapsedTime(flushed), isSlow);
+        if (isSlow && _slowThrottle.TryPass(out var suppressed))
         {
-            _metrics.SlowGroups.Add(1);
-            if (_slowThrottle.TryPass(out var suppressed))
-            {
-                var durable = Stopwatch.GetElapsedTime(group.StartedAt, flushed).TotalMilliseconds;
-                LogSlow(_logger, group.Records.Count, took.TotalMilliseconds, durable, _slowThreshold.TotalMilliseconds, suppressed);
-            }
+            var durable = Stopwatch.GetElapsedTime(group.StartedAt, flushed).TotalMilliseconds;
+            LogSlow(_logger, group.Records.Count, took.TotalMilliseconds, durable, _slowThreshold.TotalMilliseconds, suppressed);
         }
     }
 

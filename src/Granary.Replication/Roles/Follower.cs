@@ -1,3 +1,4 @@
+using System.Diagnostics;
 using Granary.Log;
 using Granary.Replication.Commits;
 using Granary.Storage.Replicas;
@@ -22,6 +23,9 @@ public sealed partial class Follower(Replica replica, ILogger logger, Cancellati
     private readonly List<(Func<ReplicaState, bool> IsReached, TaskCompletionSource Reached)> _waiters = [];
     private RecordReplay? _replay;
     private long _takenBytes;
+
+    // The time spent on the records since the last publication. It excludes the waits for their source.
+    private TimeSpan _applyTime;
     private volatile bool _waitsForSpace;
     private bool _hasLoggedFull;
 
@@ -30,6 +34,9 @@ public sealed partial class Follower(Replica replica, ILogger logger, Cancellati
 
     /// <summary>The total size of the records applied so far.</summary>
     public long TakenBytes => Interlocked.Read(ref _takenBytes);
+
+    /// <summary>Receives the time that it took to apply and publish each group of records.</summary>
+    internal Action<TimeSpan>? OnApplied { get; init; }
 
     /// <summary>Starts accepting the records after those that the replica has.</summary>
     public void Begin()
@@ -71,7 +78,7 @@ public sealed partial class Follower(Replica replica, ILogger logger, Cancellati
                 Apply(_replay, first + i, records[i]);
             }
 
-            _replay.Publish();
+            Publish(_replay);
         }
 
         NotifyWaiters();
@@ -96,7 +103,7 @@ public sealed partial class Follower(Replica replica, ILogger logger, Cancellati
             }
             finally
             {
-                _replay.Publish();
+                Publish(_replay);
             }
         }
 
@@ -165,8 +172,21 @@ public sealed partial class Follower(Replica replica, ILogger logger, Cancellati
 
     private void Apply(RecordReplay replay, long index, ReadOnlySpan<byte> record)
     {
+        var start = Stopwatch.GetTimestamp();
         replay.Apply(index, record);
+        _applyTime += Stopwatch.GetElapsedTime(start);
         Interlocked.Add(ref _takenBytes, record.Length);
+    }
+
+    private void Publish(RecordReplay replay)
+    {
+        var start = Stopwatch.GetTimestamp();
+        replay.Publish();
+        if (_applyTime > TimeSpan.Zero)
+        {
+            OnApplied?.Invoke(_applyTime + Stopwatch.GetElapsedTime(start));
+            _applyTime = TimeSpan.Zero;
+        }
     }
 
     private bool WaitForSpace(StoreFullException full)

@@ -46,7 +46,10 @@ public sealed partial class RoleLoop : IDisposable
         _logOptions = logOptions with { ClusterVersion = () => engine.Members.Version };
         _times = times;
         _loggers = loggers;
-        _follower = new Follower(replica, loggers.CreateLogger<Follower>(), _stopping.Token);
+        _follower = new Follower(replica, loggers.CreateLogger<Follower>(), _stopping.Token)
+        {
+            OnApplied = duration => logOptions.Metrics.RecordApply(duration, isSlow: duration > logOptions.SlowThreshold),
+        };
         _engine = engine.Attach(replica, _follower, _known);
         _transfer = new LeadershipTransfer(_known, times.RequestTimeout);
         _leadership = new ClusterLeadership(this, _engine, _known, replica, _follower, times);
