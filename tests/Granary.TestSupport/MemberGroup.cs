@@ -68,6 +68,13 @@ public abstract class MemberGroup : IAsyncDisposable
         }
     }
 
+    /// <summary>Resets one running member's end of its connections with another, whose end stays open and silent.</summary>
+    public void HalfOpen(Server reset, Server silent)
+    {
+        PeerWireOf(silent).HalfOpen(reset.ProcessId, resetsClient: true);
+        PeerWireOf(reset).HalfOpen(silent.ProcessId, resetsClient: false);
+    }
+
     public void Heal() => _peerWires.ForEach(static wire => wire.EndSilence());
 
     public async ValueTask DisposeAsync()

@@ -78,6 +78,9 @@ public sealed class TcpProxy : IAsyncDisposable
     /// <summary>The number of connections that <see cref="Cutting"/> has yet to cut.</summary>
     public int CutsLeft => _cutsLeft;
 
+    /// <summary>The number of half-open connections whose remaining end has not been closed.</summary>
+    public int HalfOpenCount => _links.Keys.Count(static link => link.IsHalfOpen);
+
     public static TcpProxy To(int port) => new(port);
 
     public static TcpProxy To(Server server) => new(new Uri(server.Address).Port);
@@ -132,6 +135,18 @@ public sealed class TcpProxy : IAsyncDisposable
 
     /// <summary>Drops all data on the connections that are open now, as a firewall does that has lost their state.</summary>
     public void SilenceOpenConnections() => _links.Keys.ToList().ForEach(static link => link.IsSilent = true);
+
+    /// <summary>Resets one end of each open connection of a client process. The other end stays open, and its data is dropped.</summary>
+    /// <param name="processId">The client process.</param>
+    /// <param name="resetsClient">Whether the client's end is reset, and not the server's.</param>
+    public void HalfOpen(int processId, bool resetsClient)
+    {
+        var ports = ProcessSockets.PortsTo(processId, Port);
+        _links.Keys.Where(link => ports.Contains(link.ClientPort)).ToList().ForEach(link => link.HalfOpen(resetsClient));
+    }
+
+    /// <summary>Closes the remaining ends of the half-open connections.</summary>
+    public void CloseHalfOpen() => _links.Keys.Where(static link => link.IsHalfOpen).ToList().ForEach(static link => link.Close());
 
     /// <summary>Closes the connections that are open now, and refuses no new one.</summary>
     public void CloseOpenConnections() => _links.Keys.ToList().ForEach(static link => link.Close());
@@ -204,9 +219,14 @@ public sealed class TcpProxy : IAsyncDisposable
                 link.LosePackets(_loss);
             }
 
-            await Task.WhenAny(
-                Pass(link.Client.GetStream(), link.Server.GetStream(), areAnswers: false, link, long.MaxValue),
-                Pass(link.Server.GetStream(), link.Client.GetStream(), areAnswers: true, link, maxResponseBytes));
+            var (clientStream, serverStream) = (link.Client.GetStream(), link.Server.GetStream());
+            var requests = Pass(clientStream, serverStream, areAnswers: false, link, long.MaxValue);
+            var responses = Pass(serverStream, clientStream, areAnswers: true, link, maxResponseBytes);
+            await Task.WhenAny(requests, responses);
+            if (link.IsHalfOpen)
+            {
+                await Task.WhenAll(requests, responses);
+            }
         }
         catch (Exception exception) when (exception is SocketException or OperationCanceledException or ObjectDisposedException)
         {
@@ -270,7 +290,15 @@ public sealed class TcpProxy : IAsyncDisposable
 
         public int ClientPort { get; } = ((IPEndPoint)client.Client.RemoteEndPoint!).Port;
 
-        public bool IsSilent { get; set; }
+        public bool IsSilent { get => field || IsHalfOpen; set; }
+
+        public bool IsHalfOpen { get; private set; }
+
+        public void HalfOpen(bool resetsClient)
+        {
+            IsHalfOpen = true;
+            (resetsClient ? Client : Server).Client?.Close(timeout: 0);
+        }
 
         public void Close()
         {

@@ -1,11 +1,20 @@
+using System.Collections.Concurrent;
 using System.Net;
 using Granary.Replication.Roles;
 
 namespace Granary.Grains.Replication;
 
-/// <summary>Ends the waits for a leader when a connection to its silo closes. Orleans does not fail the calls that were lost.</summary>
+/// <summary>Tracks the failures of the connections to the leader's silo, because Orleans does not fail the calls that were lost.</summary>
+/// <remarks>
+/// A connection that closes ends the waits in progress. Later calls can be lost too: if the leader's end stays open, it keeps sending
+/// responses there until it notices the silence. A leader of an earlier release never notices, and only failed probes show that.
+/// </remarks>
 public sealed class LeaderConnection
 {
+    // Longer than a silo takes to close a silent connection, and than the gaps between failed probes while every second response is lost.
+    private static readonly TimeSpan LossPeriod = TimeSpan.FromSeconds(20);
+
+    private readonly ConcurrentDictionary<EndPoint, LastTime> _failures = new();
     private readonly Lock _gate = new();
     private volatile Link? _link;
 
@@ -39,13 +48,24 @@ public sealed class LeaderConnection
         }
     }
 
+    /// <summary>Whether a call that has waited for the given time, or its response, may have been lost.</summary>
+    public bool MayHaveLost(Leader leader, TimeSpan waited) =>
+        leader.Silo.Length > 0 && _failures.TryGetValue(EndPointOf(leader.Silo), out var failure) && failure.IsWithin(waited + LossPeriod);
+
+    public void OnProbeFailed(string silo) => RecordFailure(EndPointOf(silo));
+
     public void OnClosed(EndPoint silo)
     {
-        if (_link is { Leader.Silo.Length: > 0 } link && SiloAddress.FromParsableString(link.Leader.Silo).Endpoint.Equals(silo))
+        RecordFailure(silo);
+        if (_link is { Leader.Silo.Length: > 0 } link && EndPointOf(link.Leader.Silo).Equals(silo))
         {
             _ = link.Broken.CancelAsync();
         }
     }
+
+    private static IPEndPoint EndPointOf(string silo) => SiloAddress.FromParsableString(silo).Endpoint;
+
+    private void RecordFailure(EndPoint silo) => _failures.GetOrAdd(silo, static _ => new LastTime()).Note();
 
     private sealed record Link(Leader Leader, CancellationTokenSource Broken);
 }

@@ -45,6 +45,7 @@ internal static class ApiRegistration
         services.AddSingleton<LocalMember>();
         services.AddSingleton<GrainRouter>();
         services.AddSingleton<LeaderConnection>();
+        services.AddSingleton<LeaderResponses>();
         services.AddSingleton<ReadBarrier>();
         services.AddSingleton<LeaderCalls>();
         services.AddSingleton<Keyspace>();

@@ -6,7 +6,6 @@ using Granary.Mvcc.Errors;
 using Granary.Protos;
 using Granary.Replication.Roles;
 using Granary.Storage.Replicas;
-using Orleans.Runtime;
 
 namespace Granary.Api.Routing;
 
@@ -15,9 +14,12 @@ namespace Granary.Api.Routing;
 /// A server with its own log is always the leader, so nothing here waits.
 /// </summary>
 internal sealed class LeaderCalls(
-    ILeadership leadership, LeaderConnection connection, Replica replica, GrainRouter router, ReadBarrier barrier, LocalMember member,
-    ApiOptions options)
+    ILeadership leadership, LeaderConnection connection, LeaderResponses responses, Replica replica, GrainRouter router,
+    ReadBarrier barrier, LocalMember member, ApiOptions options)
 {
+    // Doubling would make a write wait for minutes while a leader loses most of its responses.
+    private const double WaitGrowth = 1.25;
+
     private static readonly TimeSpan RetryInterval = TimeSpan.FromMilliseconds(20);
 
     private readonly TimeSpan _timeout = options.WriteTimeout;
@@ -67,6 +69,7 @@ internal sealed class LeaderCalls(
     public async ValueTask<(T Response, Leader Leader)> Once<T>(
         Caller caller, Func<Leader, Caller, ValueTask<T>> write, Func<AppliedWrite, T> rebuild, CancellationToken cancellationToken)
     {
+        var minWait = responses.CheckInterval;
         for ((long Term, long At) failed = default; ;)
         {
             var leader = await leadership.WaitForLeader(cancellationToken);
@@ -77,10 +80,18 @@ internal sealed class LeaderCalls(
                 // A forwarded call gets an ID, by which the leader detects a duplicate. It ends with this method's request context.
                 ForwardedCalls.Mark(!leader.IsOwn);
                 var (sender, over) = origin is null ? (caller, leader.Over) : (caller with { Origin = origin }, connection.TokenOf(leader));
-                return (await WithTimeout(leader, write(leader, sender), over), leader);
+                LeaderResponses.WriteAttempt? attempt = origin is null ? null : new(origin, minWait);
+                return (await responses.Wait(leader, write(leader, sender), attempt, over), leader);
             }
             catch (EtcdException exception) when (origin is not null && MayBeLeaderChange(exception, leader))
             {
+                if (options.Time.GetElapsedTime(sentAt) >= minWait && connection.MayHaveLost(leader, minWait) && leadership.IsLeaderAlive)
+                {
+                    // The write may only be slow, so its next attempt gets more time.
+                    minWait *= WaitGrowth;
+                    failed = default;
+                }
+
                 // Retries within a term share one timeout. A call that has used it up gets only the time for an election.
                 var timeout = IsInTime(sentAt) ? _timeout - SinceFirstFailure() : _timeout / 4;
                 if (await FindInLog(leader, origin, timeout, cancellationToken) is { } applied)
@@ -121,8 +132,7 @@ internal sealed class LeaderCalls(
             var leader = await leadership.WaitForLeader(cancellationToken);
             try
             {
-                var over = connection.TokenOf(leader);
-                return await WithTimeout(leader, call(leader), over);
+                return await CallIdempotent(leader, call);
             }
             catch (EtcdException exception) when (MayBeLeaderChange(exception, leader) && IsInTime(start))
             {
@@ -172,8 +182,7 @@ internal sealed class LeaderCalls(
 
             if (fence is null or { Exception: not null } && ReferenceEquals(leader, sentTo) && leadership.IsLeaderAlive)
             {
-                var over = connection.TokenOf(leader);
-                fence = Await(leader, router.Keyspace(leader).Fence(Caller.Server with { Origin = origin }), over).AsTask();
+                fence = CallIdempotent(leader, leader => router.Keyspace(leader).Fence(Caller.Server with { Origin = origin })).AsTask();
             }
 
             await Pause(leader, cancellationToken);
@@ -189,8 +198,11 @@ internal sealed class LeaderCalls(
         cancellationToken.ThrowIfCancellationRequested();
     }
 
-    private ValueTask<T> WithTimeout<T>(Leader leader, ValueTask<T> call, CancellationToken over) =>
-        !leadership.IsCluster || call.IsCompletedSuccessfully ? call : Await(leader, call, over);
+    private ValueTask<T> CallIdempotent<T>(Leader leader, Func<Leader, ValueTask<T>> call)
+    {
+        var over = connection.TokenOf(leader);
+        return responses.Wait(leader, responses.Hedge(leader, call, over), write: null, over);
+    }
 
     // A timeout means that this member is lagging or out of disk space. The write has still taken effect.
     private async ValueTask WaitLocally(Func<CancellationToken, ValueTask> wait, CancellationToken cancellationToken)
@@ -205,42 +217,6 @@ internal sealed class LeaderCalls(
         catch (OperationCanceledException) when (!cancellationToken.IsCancellationRequested)
         {
             throw new EtcdException(EtcdError.Timeout, outcomeUnknown: true);
-        }
-    }
-
-    private async ValueTask<T> Await<T>(Leader leader, ValueTask<T> call, CancellationToken over)
-    {
-        var task = call.AsTask();
-
-        // This member's own writes complete or fail by themselves when it loses leadership.
-        over = leader.IsOwn ? CancellationToken.None : over;
-        while (true)
-        {
-            try
-            {
-                return await task.WaitAsync(_timeout, options.Time, over);
-            }
-            catch (TimeoutException) when (!task.IsCompleted && ReferenceEquals(leadership.Leader, leader) && leadership.IsLeaderAlive)
-            {
-                // A slow call may continue for as long as its leader remains the leader.
-            }
-            catch (TimeoutException)
-            {
-                throw new EtcdException(EtcdError.Timeout, outcomeUnknown: true);
-            }
-            catch (OperationCanceledException) when (!task.IsCanceled && over.IsCancellationRequested)
-            {
-                // A response that arrived at the same moment still counts.
-                if (!task.IsCompleted)
-                {
-                    throw new EtcdException(EtcdError.Timeout, outcomeUnknown: true);
-                }
-            }
-            catch (OrleansException) when (!leader.IsOwn)
-            {
-                leadership.ReportUnreachable(leader);
-                throw new EtcdException(EtcdError.Timeout, outcomeUnknown: true);
-            }
         }
     }
 }

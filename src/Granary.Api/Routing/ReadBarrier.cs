@@ -13,7 +13,8 @@ namespace Granary.Api.Routing;
 /// read index request to the leader. A read that arrives while a request is in flight waits for the next one.
 /// </summary>
 internal sealed class ReadBarrier(
-    ILeadership leadership, LeaderConnection connection, ICommitLog log, IGrainFactory grains, ApiOptions options)
+    ILeadership leadership, LeaderConnection connection, LeaderResponses responses, ICommitLog log, IGrainFactory grains,
+    ApiOptions options)
 {
     private static readonly TimeSpan RetryInterval = TimeSpan.FromMilliseconds(20);
 
@@ -99,7 +100,8 @@ internal sealed class ReadBarrier(
         using var either = CancellationTokenSource.CreateLinkedTokenSource(timeout, connection.TokenOf(leader));
         try
         {
-            var index = await grains.GetGrain<IReplicationGrain>(KeyRangeGrainKey.OfKeyspace(leader.Term)).ReadIndex(either.Token);
+            var (grain, over) = (grains.GetGrain<IReplicationGrain>(KeyRangeGrainKey.OfKeyspace(leader.Term)), either.Token);
+            var index = await responses.Hedge(leader, _ => grain.ReadIndex(over), over);
             await leadership.WaitForApplied(index, either.Token);
             return true;
         }

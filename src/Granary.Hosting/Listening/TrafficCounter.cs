@@ -16,10 +16,14 @@ internal sealed class TrafficCounter
     public long SentBytes => Interlocked.Read(ref _sent);
 
     /// <summary>Serves a connection, counting.</summary>
-    public async Task Serve(ConnectionContext connection, ConnectionDelegate next)
+    /// <param name="connection">The connection.</param>
+    /// <param name="next">Serves it.</param>
+    /// <param name="onReceived">Called whenever data arrives on this connection, even if it is only a part of a message.</param>
+    public async Task Serve(ConnectionContext connection, ConnectionDelegate next, Action? onReceived = null)
     {
         var transport = connection.Transport;
-        connection.Transport = new CountedTransport(new CountedReader(transport.Input, this), new CountedWriter(transport.Output, this));
+        var input = new CountedReader(transport.Input, this, onReceived);
+        connection.Transport = new CountedTransport(input, new CountedWriter(transport.Output, this));
         try
         {
             await next(connection);
@@ -32,7 +36,7 @@ internal sealed class TrafficCounter
 
     private sealed record CountedTransport(PipeReader Input, PipeWriter Output) : IDuplexPipe;
 
-    private sealed class CountedReader(PipeReader inner, TrafficCounter traffic) : PipeReader
+    private sealed class CountedReader(PipeReader inner, TrafficCounter traffic, Action? onReceived) : PipeReader
     {
         private ReadOnlySequence<byte> _read;
 
@@ -77,6 +81,7 @@ internal sealed class TrafficCounter
         private ReadResult Noted(ReadResult result)
         {
             _read = result.Buffer;
+            onReceived?.Invoke();
             return result;
         }
     }

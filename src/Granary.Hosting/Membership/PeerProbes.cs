@@ -6,7 +6,9 @@ using Granary.Replication.Roles;
 namespace Granary.Hosting.Membership;
 
 /// <summary>Calls each other member at intervals, to measure round-trip times and failures.</summary>
-internal sealed class PeerProbes(MemberDirectory members, OtherReplicas replicas, ILeadership leadership, PeerMetrics metrics, TimeProvider time) : BackgroundService
+internal sealed class PeerProbes(
+    MemberDirectory members, OtherReplicas replicas, ILeadership leadership, LeaderConnection connection, PeerMetrics metrics,
+    TimeProvider time) : BackgroundService
 {
     private static readonly TimeSpan Interval = TimeSpan.FromSeconds(2);
 
@@ -32,6 +34,11 @@ internal sealed class PeerProbes(MemberDirectory members, OtherReplicas replicas
         var start = time.GetTimestamp();
         var responds = await replicas.Responds(member.Silo, Interval, stoppingToken);
         metrics.RecordProbe(member, responds ? time.GetElapsedTime(start) : null);
+        if (!responds)
+        {
+            connection.OnProbeFailed(member.Silo);
+        }
+
         return responds;
     }
 }

@@ -13,7 +13,7 @@ using Orleans.Serialization.Session;
 
 namespace Granary.Hosting.Membership;
 
-/// <summary>Counts the bytes of Orleans' connections between silos, by the other silo, and closes those of a silent one.</summary>
+/// <summary>Counts the bytes of Orleans' connections between silos, by the other silo, and closes each one that is silent.</summary>
 /// <remarks>
 /// Orleans sends in both directions over a connection, and only its preamble identifies the silo that opened one. The preamble is a length and an
 /// object in Orleans' version-tolerant wire format. It is read here without being consumed.
@@ -23,8 +23,8 @@ internal sealed class PeerTraffic(PeerMetrics metrics, SerializerSessionPool ses
     private const int MaxPreambleBytes = 1024;
     private const uint SiloAddressField = 2;
 
-    // Silos call each other every second or two. A connection is closed after this many seconds without any data from its silo.
-    private const int MaxSilentSeconds = 10;
+    // Two silos exchange several messages a second, and take turns among their connections. It is shorter than a request's timeout.
+    private const int MaxSilentSeconds = 5;
 
     private static readonly TimeSpan PreambleTimeout = TimeSpan.FromSeconds(5);
 
@@ -35,6 +35,7 @@ internal sealed class PeerTraffic(PeerMetrics metrics, SerializerSessionPool ses
     }
 
     // After a partition, TCP can take minutes to retransmit, or to notice that the other side is gone. A new connection works immediately.
+    // Silence is measured per connection: Orleans keeps sending on a half-open one after the other silo has opened a new one.
     private async Task Serve(EndPoint? silo, ConnectionContext connection, ConnectionDelegate next)
     {
         if (silo is null)
@@ -43,12 +44,12 @@ internal sealed class PeerTraffic(PeerMetrics metrics, SerializerSessionPool ses
             return;
         }
 
-        var traffic = metrics.TrafficOf(silo);
-        var (received, silentSeconds, second) = (traffic.ReceivedBytes, 0, TimeSpan.FromSeconds(1));
+        var silentSeconds = 0;
+        var second = TimeSpan.FromSeconds(1);
         await using var timer = TimeProvider.System.CreateTimer(_ => CloseIfSilent(), state: null, second, second);
         try
         {
-            await traffic.Serve(connection, next);
+            await metrics.TrafficOf(silo).Serve(connection, next, onReceived: () => Volatile.Write(ref silentSeconds, 0));
         }
         finally
         {
@@ -58,8 +59,7 @@ internal sealed class PeerTraffic(PeerMetrics metrics, SerializerSessionPool ses
         // Ticks are counted, so that a pause of this process closes nothing.
         void CloseIfSilent()
         {
-            (silentSeconds, received) = (traffic.ReceivedBytes == received ? silentSeconds + 1 : 0, traffic.ReceivedBytes);
-            if (silentSeconds == MaxSilentSeconds)
+            if (Interlocked.Increment(ref silentSeconds) == MaxSilentSeconds)
             {
                 connection.Abort();
             }

@@ -90,6 +90,9 @@ internal enum Fault
     /// <summary>The open connections to the members and to the database are closed several times. New ones succeed.</summary>
     ConnectionsReset,
 
+    /// <summary>A follower's end of its connections with the leader is reset. The leader's end stays open for a while.</summary>
+    ConnectionsHalfOpen,
+
     /// <summary>The leader is paused until after an election without its clocks noticing, and resumes before its network does.</summary>
     LeaderFrozen,
 

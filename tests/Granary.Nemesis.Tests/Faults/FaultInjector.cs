@@ -136,6 +136,8 @@ internal sealed class FaultInjector(Testbed testbed, OutageRecorder outages, Log
             case ConnectionsReset:
                 await ResetConnections(cancellationToken);
                 break;
+            case ConnectionsHalfOpen:
+                return await HalfOpen(other, victim, cancellationToken);
             case LeaderIsolated or FollowerIsolated or WitnessIsolated or LinkDown:
                 Group.Partition(victim, fault == LinkDown ? [other] : others);
                 await outages.During(OutageKind.CutOff, [fault == LinkDown ? other : victim], () => While(cancellationToken));
@@ -221,6 +223,21 @@ internal sealed class FaultInjector(Testbed testbed, OutageRecorder outages, Log
             wires.Where(_ => reset == 0 || random.Next(2) == 0).ToList().ForEach(static wire => wire.CloseOpenConnections());
             await Task.Delay(random.Next(400), cancellationToken);
         }
+    }
+
+    // This is no outage either: the responses that are lost must be rebuilt or requested again.
+    private async Task<bool> HalfOpen(Server reset, Server silent, CancellationToken cancellationToken)
+    {
+        if (!reset.IsRunning)
+        {
+            return false;
+        }
+
+        Group.HalfOpen(reset, silent);
+        await While(cancellationToken);
+        Group.PeerWireOf(reset).CloseHalfOpen();
+        Group.PeerWireOf(silent).CloseHalfOpen();
+        return true;
     }
 
     private async Task FillDisk(SmallDisk disk, CancellationToken cancellationToken)

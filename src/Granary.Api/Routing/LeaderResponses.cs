@@ -1,0 +1,104 @@
+using Granary.Grains.Replication;
+using Granary.Mvcc.Auth;
+using Granary.Mvcc.Errors;
+using Granary.Replication.Roles;
+using Granary.Storage.Replicas;
+using Orleans.Runtime;
+
+namespace Granary.Api.Routing;
+
+/// <summary>Waits for the responses of the leader's grains, and distinguishes a lost response from a slow one.</summary>
+/// <remarks>
+/// A slow call, such as a large deletion, may continue for as long as its leader remains the leader. A response counts as lost only if
+/// the write is already in this member's replica, or if <see cref="LeaderConnection"/> has seen a recent failure.
+/// </remarks>
+internal sealed class LeaderResponses(ILeadership leadership, LeaderConnection connection, Replica replica, ApiOptions options)
+{
+    private const int ChecksPerTimeout = 10;
+
+    // The leader responds on its connections in turn, and more than one of them may be half-open.
+    private const int CopiesPerCheck = 3;
+
+    /// <summary>The time between two checks of a call that waits.</summary>
+    public TimeSpan CheckInterval { get; } = options.WriteTimeout / ChecksPerTimeout;
+
+    /// <summary>Makes an idempotent call, and repeats it while its response may have been lost. The first response counts.</summary>
+    /// <param name="over">Ends the repetitions, but not the wait.</param>
+    public ValueTask<T> Hedge<T>(Leader leader, Func<Leader, ValueTask<T>> call, CancellationToken over) =>
+        leader.IsOwn ? call(leader) : HedgeRemote(leader, call, over);
+
+    /// <summary>Waits for the response to a call.</summary>
+    /// <param name="write">Set if the log can decide the call's outcome.</param>
+    /// <param name="over">Canceled when the term is over or a connection to the leader closes.</param>
+    /// <exception cref="EtcdException">The call was rejected, or its outcome is unknown because no response is to be expected.</exception>
+    public ValueTask<T> Wait<T>(Leader leader, ValueTask<T> call, WriteAttempt? write, CancellationToken over)
+    {
+        if (!leadership.IsCluster || call.IsCompletedSuccessfully)
+        {
+            return call;
+        }
+
+        // This member's own writes complete or fail by themselves when it loses leadership.
+        return leader.IsOwn ? Await(leader, call.AsTask(), write: null, CancellationToken.None) : Await(leader, call.AsTask(), write, over);
+    }
+
+    private static EtcdException UnknownOutcome() => new(EtcdError.Timeout, outcomeUnknown: true);
+
+    private async ValueTask<T> HedgeRemote<T>(Leader leader, Func<Leader, ValueTask<T>> call, CancellationToken over)
+    {
+        var response = call(leader).AsTask();
+        var sentAt = options.Time.GetTimestamp();
+        while (!await Completes(response, over) && !over.IsCancellationRequested)
+        {
+            if (connection.MayHaveLost(leader, options.Time.GetElapsedTime(sentAt)))
+            {
+                sentAt = options.Time.GetTimestamp();
+                var copies = Enumerable.Range(0, CopiesPerCheck).Select(_ => call(leader).AsTask());
+                response = Task.WhenAny([response, .. copies]).Unwrap();
+            }
+        }
+
+        return await response;
+    }
+
+    private async ValueTask<T> Await<T>(Leader leader, Task<T> call, WriteAttempt? write, CancellationToken over)
+    {
+        for (var checks = 1; !await Completes(call, over); checks++)
+        {
+            var isLeaderGone = checks % ChecksPerTimeout == 0 && !(ReferenceEquals(leadership.Leader, leader) && leadership.IsLeaderAlive);
+            if (over.IsCancellationRequested || isLeaderGone || (write is { } attempt && IsLost(leader, attempt, checks * CheckInterval)))
+            {
+                throw UnknownOutcome();
+            }
+        }
+
+        try
+        {
+            return await call;
+        }
+        catch (TimeoutException)
+        {
+            throw UnknownOutcome();
+        }
+        catch (OrleansException) when (!leader.IsOwn)
+        {
+            leadership.ReportUnreachable(leader);
+            throw UnknownOutcome();
+        }
+    }
+
+    private bool IsLost(Leader leader, WriteAttempt write, TimeSpan waited) =>
+        replica.InFlight.OutcomeOf(write.Origin, out _) == WriteOutcome.Applied
+        || (waited >= write.MinWait && connection.MayHaveLost(leader, waited));
+
+    // Waits until the next check is due.
+    private async ValueTask<bool> Completes(Task call, CancellationToken over)
+    {
+        await call.WaitAsync(CheckInterval, options.Time, over).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        return call.IsCompleted;
+    }
+
+    /// <param name="Origin">Identifies the attempt in the log.</param>
+    /// <param name="MinWait">How long it may take before it counts as lost although it is not in the log.</param>
+    public readonly record struct WriteAttempt(WriteOrigin Origin, TimeSpan MinWait);
+}
