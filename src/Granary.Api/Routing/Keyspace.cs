@@ -46,6 +46,7 @@ internal sealed class Keyspace(GrainRouter router, LeaderCalls leaders, LocalMem
         (leader, caller) => router.Writer(leader, request.Key).Put(request, caller, cancellationToken),
         applied => applied.Replay().Put(request),
         static response => response.Header,
+        reservation: null,
         cancellationToken);
 
     /// <summary>A deletion whose response is known to be small.</summary>
@@ -94,6 +95,7 @@ internal sealed class Keyspace(GrainRouter router, LeaderCalls leaders, LocalMem
                 caller,
                 (leader, caller) => router.Keyspace(leader).Compact(request, caller, cancellationToken),
                 static applied => new CompactionResponse { Header = applied.NewHeader() },
+                reservation: null,
                 cancellationToken);
             await WaitLocally(isApplied: leader.IsOwn);
             member.Complete(response.Header);
@@ -195,7 +197,8 @@ internal sealed class Keyspace(GrainRouter router, LeaderCalls leaders, LocalMem
         {
             // A reservation covers this member's memory, so it is not passed to a remote leader.
             var response = await leaders.Write<T?>(
-                caller, (leader, caller) => write(leader, caller, leader.IsOwn ? reservation : null), rebuild, header!, cancellationToken);
+                caller, (leader, caller) => write(leader, caller, leader.IsOwn ? reservation : null), rebuild, header!, reservation,
+                cancellationToken);
             if (response is not null)
             {
                 return response;

@@ -1,3 +1,4 @@
+using Google.Protobuf;
 using Granary.Grains.KeyRanges;
 using Granary.Grains.Replication;
 using Granary.Grains.Tracing;
@@ -35,13 +36,18 @@ internal sealed class LeaderCalls(
     /// </summary>
     public async Task<T> Write<T>(
         Caller caller, Func<Leader, Caller, ValueTask<T>> write, Func<AppliedWrite, T> rebuild, Func<T, ResponseHeader> header,
-        CancellationToken cancellationToken)
+        ResponseReservation? reservation, CancellationToken cancellationToken)
     {
-        var (response, leader) = await Once(caller, write, rebuild, cancellationToken);
+        var (response, leader) = await Once(caller, write, rebuild, reservation, cancellationToken);
         if (response is not null)
         {
             if (!leader.IsOwn)
             {
+                if (reservation is not null && response is IMessage forwarded)
+                {
+                    await WriteResponses.Charge(forwarded, reservation, cancellationToken);
+                }
+
                 var revision = header(response).Revision;
                 await WaitLocally(token => leadership.WaitForRevision(revision, token), cancellationToken);
             }
@@ -55,7 +61,7 @@ internal sealed class LeaderCalls(
     /// <summary>Makes a write that has no revision, and waits until this member has applied the log index that it returns.</summary>
     public async Task WriteRecord(Caller caller, Func<Leader, Caller, ValueTask<long>> write, CancellationToken cancellationToken)
     {
-        var (index, leader) = await Once(caller, write, static applied => applied.Index, cancellationToken);
+        var (index, leader) = await Once(caller, write, static applied => applied.Index, reservation: null, cancellationToken);
         if (!leader.IsOwn)
         {
             await WaitLocally(token => leadership.WaitForApplied(index, token), cancellationToken);
@@ -65,9 +71,11 @@ internal sealed class LeaderCalls(
     /// <summary>Makes a write take effect once, also across leader changes. <see cref="WritesInFlight"/> explains how.</summary>
     /// <param name="write">Calls the leader's grain with the given caller, which carries the write's origin.</param>
     /// <param name="rebuild">Builds the response if the write is found in the log after its leader has failed.</param>
+    /// <param name="reservation">The reservation for a rebuilt response that may be large.</param>
     /// <exception cref="EtcdException">The write was rejected, or its outcome is unknown.</exception>
     public async ValueTask<(T Response, Leader Leader)> Once<T>(
-        Caller caller, Func<Leader, Caller, ValueTask<T>> write, Func<AppliedWrite, T> rebuild, CancellationToken cancellationToken)
+        Caller caller, Func<Leader, Caller, ValueTask<T>> write, Func<AppliedWrite, T> rebuild, ResponseReservation? reservation,
+        CancellationToken cancellationToken)
     {
         var minWait = responses.CheckInterval;
         for ((long Term, long At) failed = default; ;)
@@ -96,7 +104,7 @@ internal sealed class LeaderCalls(
                 var timeout = IsInTime(sentAt) ? _timeout - SinceFirstFailure() : _timeout / 4;
                 if (await FindInLog(leader, origin, timeout, cancellationToken) is { } applied)
                 {
-                    return (Rebuild(rebuild, applied), leader);
+                    return (await WriteResponses.Rebuild(rebuild, applied, reservation, cancellationToken), leader);
                 }
             }
             catch (EtcdException exception) when (exception.Error == EtcdError.LeaderChanged && leader.IsOwn
@@ -143,19 +151,6 @@ internal sealed class LeaderCalls(
 
     private static bool MayBeLeaderChange(EtcdException exception, Leader leader) =>
         exception.OutcomeUnknown || exception.Error == EtcdError.LeaderChanged || (exception.Error == EtcdError.Stopped && !leader.IsOwn);
-
-    private static T Rebuild<T>(Func<AppliedWrite, T> rebuild, AppliedWrite applied)
-    {
-        try
-        {
-            return rebuild(applied);
-        }
-        catch (EtcdException)
-        {
-            // A txn has read an old revision that was compacted just before its commit. That error would claim that nothing was written.
-            throw new EtcdException(EtcdError.Timeout, outcomeUnknown: true);
-        }
-    }
 
     // Returns null if the write must be sent again: its term has ended without it, or its leader has fenced it before it was appended.
     private async Task<AppliedWrite?> FindInLog(Leader sentTo, WriteOrigin origin, TimeSpan timeout, CancellationToken cancellationToken)

@@ -41,6 +41,7 @@ internal sealed class LeaseService(
             (leader, caller) => router.Lease(leader, request.ID).Revoke(request, caller, call.CancellationToken),
             static applied => new LeaseRevokeResponse { Header = applied.NewHeader() },
             static response => response.Header,
+            reservation: null,
             call.CancellationToken);
     }
 
@@ -99,6 +100,7 @@ internal sealed class LeaseService(
                     caller,
                     (leader, caller) => router.Lease(leader, named.ID).Grant(named, caller, cancellationToken),
                     applied => new LeaseGrantResponse { Header = applied.NewHeader(), ID = named.ID, TTL = ttl },
+                    reservation: null,
                     cancellationToken);
                 return response;
             }

@@ -8,7 +8,12 @@ internal sealed class ScriptedLeadership(SoleLeadership real) : ILeadership
 {
     public bool IsLearner { get; set; }
 
+    public bool LogsOrigins { get; set; }
+
     public bool IsLeaderAlive { get; set; } = true;
+
+    /// <summary>Whether writes are forwarded, as on a follower. The leader's grains are still on this silo.</summary>
+    public bool IsFollower { get; set; }
 
     /// <summary>Runs when a write looks for the leader.</summary>
     public Func<CancellationToken, Task> BeforeWrite { get; set; } = static _ => Task.CompletedTask;
@@ -20,7 +25,7 @@ internal sealed class ScriptedLeadership(SoleLeadership real) : ILeadership
     public async ValueTask<Leader> WaitForLeader(CancellationToken cancellationToken)
     {
         await BeforeWrite(cancellationToken);
-        return Leader;
+        return IsFollower ? Leader with { IsOwn = false } : Leader;
     }
 
     public void ReportUnreachable(Leader leader) => real.ReportUnreachable(leader);

@@ -9,8 +9,16 @@ namespace Granary.Storage.Replicas;
 /// <param name="View">A state that has the write and its history.</param>
 public readonly record struct AppliedWrite(long Index, long Revision, ReplicaView View)
 {
+    /// <inheritdoc cref="BatchEvaluation.OnRead"/>
+    public Action<long>? OnRead { get; init; }
+
     public ResponseHeader NewHeader() => new() { Revision = Revision };
 
     /// <inheritdoc cref="PastWrites.Before" path="/summary"/>
-    public BatchEvaluation Replay() => PastWrites.Before(Revision, View);
+    public BatchEvaluation Replay()
+    {
+        var evaluation = PastWrites.Before(Revision, View);
+        evaluation.OnRead = OnRead;
+        return evaluation;
+    }
 }

@@ -1,0 +1,59 @@
+using Google.Protobuf;
+using Granary.Grains.KeyRanges;
+using Granary.Mvcc.Errors;
+using Granary.Storage.Replicas;
+
+namespace Granary.Api.Routing;
+
+/// <summary>Charges the <see cref="ResponseBudget"/> for the responses to writes that no grain on this silo has evaluated.</summary>
+/// <remarks>These writes have taken effect, so any error becomes an unknown outcome. It would claim the opposite otherwise.</remarks>
+internal static class WriteResponses
+{
+    /// <summary>Builds a response from history. If the budget is exhausted, it waits for memory and starts over.</summary>
+    public static async Task<T> Rebuild<T>(
+        Func<AppliedWrite, T> rebuild, AppliedWrite applied, ResponseReservation? reservation, CancellationToken cancellationToken)
+    {
+        while (true)
+        {
+            try
+            {
+                var response = rebuild(applied with { OnRead = reservation?.NewCounter() });
+                reservation?.EndReading();
+                return response;
+            }
+            catch (BudgetExhaustedException) when (reservation is not null)
+            {
+                await WaitForMemory(reservation, cancellationToken);
+            }
+            catch (EtcdException)
+            {
+                // A txn has read an old revision that was compacted just before its commit.
+                throw new EtcdException(EtcdError.Timeout, outcomeUnknown: true);
+            }
+        }
+    }
+
+    /// <summary>Reserves memory for a response from another silo, before it is encoded for the client.</summary>
+    public static async ValueTask Charge(IMessage response, ResponseReservation reservation, CancellationToken cancellationToken)
+    {
+        var bytes = response.CalculateSize();
+        if (bytes > ResponseBudget.SmallBytes)
+        {
+            await WaitForMemory(reservation, cancellationToken);
+            reservation.GrowTo(bytes);
+            reservation.EndReading();
+        }
+    }
+
+    private static async Task WaitForMemory(ResponseReservation reservation, CancellationToken cancellationToken)
+    {
+        try
+        {
+            await reservation.Take(cancellationToken);
+        }
+        catch (EtcdException)
+        {
+            throw new EtcdException(EtcdError.Timeout, outcomeUnknown: true);
+        }
+    }
+}

@@ -1,0 +1,54 @@
+using Google.Protobuf;
+using Granary.Api.Routing;
+using Granary.Grains.KeyRanges;
+using Granary.Mvcc.Auth;
+using Granary.Mvcc.Errors;
+using Granary.Protos;
+using Granary.Replication.Roles;
+using Granary.TestSupport;
+using Microsoft.Extensions.DependencyInjection;
+
+namespace Granary.Server.Tests.Pipeline;
+
+/// <summary>A large response for which the leader's grain has reserved nothing still waits for the member's budget.</summary>
+public sealed class WriteResponseBudgetTests
+{
+    private const int ValueBytes = 2 << 20;
+
+    private static readonly ByteString Key = ByteString.CopyFromUtf8("k");
+    private static readonly DeleteRangeRequest Deletion = new() { Key = Key, RangeEnd = ByteString.CopyFromUtf8("l"), PrevKv = true };
+
+    private static CancellationToken Stop => TestContext.Current.CancellationToken;
+
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public async Task A_rebuilt_or_forwarded_response_waits_for_memory(bool isRebuilt)
+    {
+        await using var server = await PipelineServer.Start();
+        var put = new PutRequest { Key = Key, Value = ByteString.CopyFrom(new byte[ValueBytes]) };
+        await server.Services.GetRequiredService<Keyspace>().Put(put, Caller.Server, Stop);
+        var budget = new ResponseBudget(maxBytes: 1, maxReading: 1);
+        using var other = new ResponseReservation(budget);
+        using var reservation = new ResponseReservation(budget, copies: 1);
+        Assert.True(other.TryTake());
+        server.Leadership.LogsOrigins = true;
+        server.Leadership.IsFollower = !isRebuilt;
+
+        var deleting = server.Services.GetRequiredService<LeaderCalls>().Write(
+            Caller.Server, Delete, applied => applied.Replay().DeleteRange(Deletion, Stop), static one => one.Header, reservation, Stop);
+        await Eventually.Holds("it waits or ends", () => Task.FromResult(budget.WaitingCount == 1 || deleting.IsCompleted), Generous, Stop);
+        Assert.False(deleting.IsCompleted);
+
+        other.Dispose();
+        Assert.Equal(ValueBytes, Assert.Single((await deleting).PrevKvs).Value.Length);
+        Assert.InRange(budget.Bytes, ValueBytes, 2 * ValueBytes);
+
+        async ValueTask<DeleteRangeResponse> Delete(Leader leader, Caller caller)
+        {
+            var writer = server.Services.GetRequiredService<GrainRouter>().Writer(leader, Key);
+            var response = await writer.DeleteRange(Deletion, caller, reservation: null, Stop);
+            return isRebuilt ? throw new EtcdException(EtcdError.Timeout, outcomeUnknown: true) : response!;
+        }
+    }
+}
