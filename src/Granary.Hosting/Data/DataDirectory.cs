@@ -97,16 +97,24 @@ internal sealed class DataDirectory
     public string Download => System.IO.Path.Combine(Path, DownloadName);
 
     /// <exception cref="SettingsException">
-    /// The directory cannot be created or written, contains files that are not Granary's, or was left by an interrupted restore. Nothing in
-    /// it was changed.
+    /// The directory cannot be created or written, contains files that are not Granary's, was left by an interrupted restore, or needs a
+    /// migration while the upgrade is held. Nothing in it was changed.
     /// </exception>
     /// <exception cref="UnsupportedFormatException">A newer release or an unreleased build wrote it. Nothing in it was touched.</exception>
     /// <exception cref="LogInUseException">Another process is using it.</exception>
-    public static DataDirectory Open(string path)
+    public static DataDirectory Open(ServerOptions options)
     {
         // The format is checked first: the files of a newer release must be neither written to nor reported as foreign.
-        var needsMigration = Existing(path).InspectFormat();
-        return new DataDirectory(Create(System.IO.Path.GetFullPath(path), OwnPatterns).Path) { NeedsMigration = needsMigration };
+        var existing = Existing(options.EffectiveDataDirectory);
+        var needsMigration = existing.InspectFormat();
+        if (needsMigration && options.HoldsUpgrade)
+        {
+            throw new SettingsException(
+                $"{existing.Path} needs a migration that cannot be undone, and --hold-upgrade is set: " +
+                "copy the directory, and start without that flag");
+        }
+
+        return new DataDirectory(Create(existing.Path, OwnPatterns).Path) { NeedsMigration = needsMigration };
     }
 
     /// <summary>A directory that is only read.</summary>

@@ -42,13 +42,6 @@ internal sealed class DiskReplica(ServerOptions options, DataDirectory directory
     /// <summary>Locks the directory against a second process, and migrates the data of an earlier release.</summary>
     public void LockAndMigrate(CancellationToken cancellationToken)
     {
-        if (directory.NeedsMigration && options.HoldsUpgrade)
-        {
-            throw new SettingsException(
-                $"{directory.Path} needs a migration that cannot be undone, and --hold-upgrade is set: " +
-                "copy the directory, and start without that flag");
-        }
-
         _lock = DirectoryLock.Take(directory.Path);
         if (directory.NeedsMigration)
         {

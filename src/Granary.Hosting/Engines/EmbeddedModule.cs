@@ -44,7 +44,7 @@ internal sealed class EmbeddedModule(ServerContext server) : SingleServerModule(
 
     public override async Task<ServerStorage> OpenStorage(ResourceStack resources, CancellationToken cancellationToken)
     {
-        var directory = DataDirectory.Open(Options.EffectiveDataDirectory);
+        var directory = DataDirectory.Open(Options);
         directory.RefuseSharedLog();
         var disk = LockReplica(resources, directory, cancellationToken);
         var (replica, records) = await ReplayLog(Server, resources, directory, disk, cancellationToken);

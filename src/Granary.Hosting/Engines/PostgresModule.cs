@@ -24,7 +24,7 @@ internal sealed partial class PostgresModule(ServerContext server) : ClusterModu
 
     public override async Task<ServerStorage> OpenStorage(ResourceStack resources, CancellationToken cancellationToken)
     {
-        var directory = DataDirectory.Open(Options.EffectiveDataDirectory);
+        var directory = DataDirectory.Open(Options);
         if (directory.HasLog || directory.Raft.Exists)
         {
             throw new SettingsException(

@@ -52,7 +52,7 @@ internal sealed class RaftModule(ServerContext server, SiloPort port) : ClusterM
 
     public override async Task<ServerStorage> OpenStorage(ResourceStack resources, CancellationToken cancellationToken)
     {
-        var directory = DataDirectory.Open(Options.EffectiveDataDirectory);
+        var directory = DataDirectory.Open(Options);
         directory.RefuseSharedLog();
         if (directory.Raft.IsOfWitness)
         {

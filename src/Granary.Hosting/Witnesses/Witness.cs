@@ -23,7 +23,7 @@ internal static partial class Witness
     {
         using var diagnostics = new Diagnostics(options);
         diagnostics.LogAdvisories(options);
-        var directory = DataDirectory.Open(options.EffectiveDataDirectory);
+        var directory = DataDirectory.Open(options);
         if (directory.Raft.Exists ? !directory.Raft.IsOfWitness : Directory.Exists(directory.Store) || directory.HasLog)
         {
             throw new SettingsException($"{directory.Path} belongs to a server with a store, which a witness does not have: remove --witness, or choose an empty data directory");
