@@ -59,6 +59,27 @@ public sealed class WatchHubTests
             iter: 6000, threads: 2, print: sample => $"{sample.Item2} {sample.Item3}\n{string.Join('\n', sample.Item1)}");
 
     [Fact]
+    public void A_pass_reads_no_more_for_one_watcher_when_others_of_its_key_are_ahead()
+    {
+        using var world = new HubWorld(changesPerPass: 100);
+        var put = new PutRequest { Key = Bytes("a"), Value = Bytes(new string('v', 600_000)) };
+        for (var revision = 2; revision <= 7; revision++)
+        {
+            world.Do(new WriteAction(put));
+        }
+
+        world.Do(new DeliverAction(6, 0));
+        foreach (var start in (long[])[2, 7, 7, 7, 7, 7])
+        {
+            world.Do(new CreateAction(2, new WatchCreateRequest { Key = put.Key, StartRevision = start }, IsRelative: false));
+        }
+
+        world.Settle();
+        world.MustHaveToldAll();
+        Assert.Equal(2, world.Received(2).Max(static response => response.Events.Count));
+    }
+
+    [Fact]
     public void Watchers_that_compete_for_a_small_budget_miss_nothing_and_release_all_of_it() =>
         Gen.Select(Action.Array[1, 80], Gen.Int[0, 2000], Gen.Int[0, 400]).Seeded().Sample(
             (actions, maxBytes, allowanceBytes) =>
