@@ -127,6 +127,11 @@ public sealed class TokenValidationTests(IssuerServer fixture)
         await issuers.StartAsync(Stop);
         await Validated(issuers, issuer.Key.Sign(issuer.Claims("ann"), header));
 
+        // If that token arrived during the first load, it has asked for another. The first rotation uses that one up.
+        var second = new IssuerKey("first");
+        issuer.KeySet = IssuerKey.SetOf(second);
+        await Validated(issuers, second.Sign(issuer.Claims("ann"), header));
+
         var next = new IssuerKey("first");
         var token = next.Sign(issuer.Claims("ann"), header);
         var forged = await Task.WhenAll(Enumerable.Range(0, 50).Select(_ => issuers.Validate(token, Stop)));

@@ -128,6 +128,10 @@ public sealed class ManyWatchersTests : IDisposable
         }
 
         Assert.Equal(ValueBytes, Assert.Single(await waiting().WaitAsync(Generous, Stop)).Length);
+
+        // An evicted stream may finish its response, but gets no further one.
+        await server.Kv.PutAsync(new PutRequest { Key = Bytes("slow"), Value = value }, cancellationToken: Stop);
+        await slow.ReadExactlyAsync(part, Stop).AsTask().WaitAsync(Generous, Stop);
     }
 
     private static string[] ValuesIn(string json)
