@@ -6,7 +6,7 @@ namespace Granary.Cluster.Tests;
 [Trait(Tier.Name, Tier.Full)]
 public sealed class SlowFlushTests : GroupTest
 {
-    // The election timeout is three seconds. A heartbeat waits for the previous round too, which takes longer than the leader lease lasts.
+    // The leader lease then holds for a third of the time. A lease that aged only in that time would outlast the deadline.
     private static readonly TimeSpan FlushTime = TimeSpan.FromSeconds(2);
 
     [Fact]
@@ -14,7 +14,7 @@ public sealed class SlowFlushTests : GroupTest
     {
         var group = await StartThree(ClusterEngine.Raft);
         var leader = await group.AwaitLeader(Generous, Stop);
-        await PutWithLease(leader);
+        await PutWithLease(leader, ttlSeconds: 35);
 
         await using var first = await SlowFlushes.Begin(group.Servers[0], FlushTime, Stop, "granary raft");
         await using var second = await SlowFlushes.Begin(group.Servers[1], FlushTime, Stop, "granary raft");
@@ -26,7 +26,7 @@ public sealed class SlowFlushTests : GroupTest
     public async Task A_lease_expires_although_the_heartbeats_to_PostgreSQL_are_slow()
     {
         var group = Own(await PostgresGroup.Start(1, hasWires: false, diskMebibytes: null, Stop, "--election-timeout=1000"));
-        await PutWithLease(group.Servers[0]);
+        await PutWithLease(group.Servers[0], ttlSeconds: 10);
 
         await group.Database.Execute(
             """
@@ -37,9 +37,9 @@ public sealed class SlowFlushTests : GroupTest
         await AssertExpiresDuringWrites(group.Servers[0]);
     }
 
-    private static async Task PutWithLease(Server server)
+    private static async Task PutWithLease(Server server, int ttlSeconds)
     {
-        var lease = await new Lease.LeaseClient(server.Channel).LeaseGrantAsync(new() { TTL = 10 }, cancellationToken: Stop);
+        var lease = await new Lease.LeaseClient(server.Channel).LeaseGrantAsync(new() { TTL = ttlSeconds }, cancellationToken: Stop);
         var put = new PutRequest { Key = ByteString.CopyFromUtf8("leased"), Lease = lease.ID };
         await new KV.KVClient(server.Channel).PutAsync(put, cancellationToken: Stop);
     }
