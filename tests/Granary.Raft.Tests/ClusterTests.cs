@@ -64,6 +64,13 @@ public sealed class ClusterTests
         await cluster.Write();
         await cluster.Converge();
         await Task.WhenAll(cluster.Running.Select(static process => process.Checkpoint()));
+
+        // The leader may still be retrying a request that it read before it trimmed its log.
+        var trimmed = cluster.Running.Min(static process => process.Log.Base.Index);
+        cluster.Network.BeforeDelivery = (to, request) =>
+            to == 3 && request is RaftRequest.Append { Entries.Count: > 0 } append && append.PreviousIndex < trimmed
+                ? throw new IOException("reset")
+                : Task.CompletedTask;
         await cluster.Start(3);
         var (_, index) = await cluster.Write();
         await cluster.Until("the follower's log has the new entry", () => cluster.ProcessOf(3)!.Log.CommitIndex >= index);
