@@ -51,6 +51,34 @@ public sealed class QuotaTests : GroupTest
         Assert.Equal(StatusCode.ResourceExhausted, rejected.StatusCode);
     }
 
+    [Fact]
+    [Trait(Tier.Name, Tier.Full)]
+    public async Task A_follower_that_lags_behind_a_compaction_raises_no_alarm()
+    {
+        var group = await StartThree(ClusterEngine.Raft, hasWires: true, Quota);
+        var leader = await group.AwaitLeader(Generous, Stop);
+        var follower = AnyBut(group, leader);
+        await WriteMebibytes(leader, "key", 19);
+        await Read(follower, "caught up");
+
+        group.Partition(follower, group.Servers.Except([follower]));
+        await Etcdctl(leader, "del", "--prefix", "key");
+        await Etcdctl(leader, "compaction", $"{await Write(leader, "compacted")}");
+        var writing = WriteMebibytes(follower, "after", 1);
+        await Eventually.Holds("the put has arrived", HasPutArrived, Generous, Stop);
+        group.Heal();
+
+        await writing;
+        Assert.Empty(await Etcdctl(leader, "alarm", "list"));
+
+        async Task<bool> HasPutArrived()
+        {
+            const string Started = """grpc_server_started_total{grpc_method="Put",""";
+            var metrics = (await PlainHttp.Get($"{follower.Address}/metrics", Stop)).Split('\n');
+            return metrics.Any(static line => line.StartsWith(Started, StringComparison.Ordinal) && line.Split(' ')[1] != "0");
+        }
+    }
+
     [Theory]
     [InlineData(ClusterEngine.Raft, "--raft-log-bytes=200000", "Loaded the snapshot")]
     [InlineData(ClusterEngine.Postgres, "--postgres-snapshot-bytes=200000", "Loaded the base snapshot")]

@@ -1,8 +1,10 @@
 using CsCheck;
 using Google.Protobuf;
 using Granary.Model;
+using Granary.Protos;
 using Granary.Storage.Copies;
 using Granary.Storage.Replicas;
+using Granary.Storage.Stores;
 using Granary.Storage.Usage;
 
 namespace Granary.Storage.Tests;
@@ -59,6 +61,25 @@ public abstract partial class ReplicaTests
         Assert.Null(replica.Sizes.RetainedBytes);
         replica.Sizes.Scan(Stop);
         Assert.Equal(0, replica.Sizes.RetainedBytes);
+    }
+
+    [Fact]
+    public void The_keys_of_a_compacted_bulk_deletion_do_not_count_before_they_are_removed()
+    {
+        using var place = new StorePlace(onDisk);
+        using var replica = new Replica(place.Open());
+        replica.Sizes.Scan(Stop);
+        var history = new History(replica, listedDeletions: 0);
+        history.Write(Put("a", "1"));
+        history.Write(Put("b", "2"));
+        history.Write(new DeleteRangeRequest { Key = ByteString.CopyFromUtf8("a"), RangeEnd = ByteString.CopyFromUtf8("c") });
+        Assert.NotNull(replica.SettledSizeBytes);
+
+        history.Compact(replica.State.Revision);
+        Assert.Null(replica.SettledSizeBytes);
+
+        ApplyAllDeferred(replica);
+        Assert.Equal(IStore.MinSizeBytes, replica.SettledSizeBytes);
     }
 
     private static long SizeOf(ModelStore model)

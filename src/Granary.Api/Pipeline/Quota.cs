@@ -15,7 +15,7 @@ namespace Granary.Api.Pipeline;
 /// disarmed. Neither side of the comparison is this member's alone: the size is that of the data, and the quota that of the cluster.
 /// </summary>
 internal sealed partial class Quota(
-    Replica replica, ClusterQuota cluster, Alarms alarms, LocalMember member, TimeProvider time, ILogger<Quota> logger)
+    Replica replica, ClusterQuota cluster, LeaderCalls leaders, Alarms alarms, LocalMember member, TimeProvider time, ILogger<Quota> logger)
 {
     // The estimated overhead of a key-value, and the estimated size of a lease.
     private const int KeyValueBytes = 256;
@@ -59,12 +59,16 @@ internal sealed partial class Quota(
         return true;
     }
 
-    /// <summary>Admits a request that <see cref="TryAdmit"/> has rejected, if another voter turns out to have a larger quota.</summary>
+    /// <summary>
+    /// Admits a request that <see cref="TryAdmit"/> has rejected, if this member only lagged behind a compaction, or did not know a voter's
+    /// larger quota.
+    /// </summary>
     /// <exception cref="EtcdException">The store is full. The NOSPACE alarm is active, or another request is raising it.</exception>
-    public async Task AdmitOrRaiseAlarm(long cost)
+    public async Task AdmitOrRaiseAlarm(long cost, CancellationToken cancellationToken)
     {
         if (!replica.State.HasAlarm(AlarmType.Nospace))
         {
+            await leaders.ConfirmLeadership(cancellationToken);
             await cluster.Refresh();
             if (TryAdmit(cost))
             {
@@ -109,20 +113,10 @@ internal sealed partial class Quota(
 
     private long Measure()
     {
-        var free = cluster.Bytes is > 0 and var quota ? quota - KnownSizeBytes() : long.MaxValue;
+        // A size that is not settled must not raise the alarm.
+        var free = cluster.Bytes is > 0 and var quota ? quota - (replica.SettledSizeBytes ?? 0) : long.MaxValue;
         Interlocked.Exchange(ref _freeBytes, free);
         return free;
-    }
-
-    // The size of the files alone must not raise the alarm: they may hold garbage, or two copies while a snapshot is loaded.
-    private long KnownSizeBytes()
-    {
-        if (replica.Content.SharesStore || replica.Sizes.RetainedBytes is not { } retained)
-        {
-            return 0;
-        }
-
-        return StoreSizes.InUseBytes(retained, replica.Store.SizeBytes);
     }
 
     private static long CostOf(RepeatedField<RequestOp> branch)

@@ -126,7 +126,7 @@ internal sealed class RequestPipeline(
                 // A caller that the service will reject must not raise the alarm.
                 if (!quota.TryAdmit(Quota.CostOf(request)) && callers.IsUser(call))
                 {
-                    await quota.AdmitOrRaiseAlarm(Quota.CostOf(request));
+                    await quota.AdmitOrRaiseAlarm(Quota.CostOf(request), call.CancellationToken);
                 }
 
                 response = await serve(request!, call);

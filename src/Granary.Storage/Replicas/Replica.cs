@@ -73,6 +73,25 @@ public sealed class Replica : IDisposable
     /// <summary>Counts the size of the data, and estimates that of any prefix.</summary>
     public StoreSizes Sizes { get; }
 
+    /// <summary>
+    /// The bytes <see cref="StoreSizes.InUseBytes(long)">in use</see>. Null while they may include what no client can read: before the data
+    /// is counted, while the store holds two copies, and until the keys of a compacted bulk deletion are removed.
+    /// </summary>
+    public long? SettledSizeBytes
+    {
+        get
+        {
+            var state = State;
+            var hasCompactedDeletion = state.Deferred.Count > 0 && state.Deferred[0].Revision <= state.CompactedRevision;
+            if (hasCompactedDeletion || _content.SharesStore || Sizes.RetainedBytes is not { } retained)
+            {
+                return null;
+            }
+
+            return StoreSizes.InUseBytes(retained, _store.SizeBytes);
+        }
+    }
+
     /// <summary>Counts the usage of the prefixes that have quotas.</summary>
     public QuotaCounters Quotas { get; }
 

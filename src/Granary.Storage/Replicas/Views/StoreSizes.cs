@@ -60,7 +60,7 @@ public sealed class StoreSizes
     public long InUseBytes(long storeBytes) => RetainedBytes is { } retained ? InUseBytes(retained, storeBytes) : storeBytes;
 
     /// <summary>The same for a known <see cref="RetainedBytes"/>.</summary>
-    public static long InUseBytes(long retainedBytes, long storeBytes) => Math.Min(IStore.MinSizeBytes + retainedBytes, storeBytes);
+    internal static long InUseBytes(long retainedBytes, long storeBytes) => Math.Min(IStore.MinSizeBytes + retainedBytes, storeBytes);
 
     /// <summary>The current versions. Those of a bulk deletion count until its cleanup has removed them.</summary>
     public SizeSamples Live(ByteString prefix)
