@@ -27,6 +27,21 @@ public sealed class RequireLeaderTests : GroupTest
     }
 
     [Fact]
+    public async Task An_open_watch_outlasts_a_failover_with_a_long_election_timeout()
+    {
+        var group = await StartThree(ClusterEngine.Raft, "--election-timeout=10000");
+        var leader = await group.AwaitLeader(Generous, Stop);
+        var follower = AnyBut(group, leader);
+        using var watch = await OpenWatch.Start(follower, "key", RequireLeader);
+
+        Signals.Send(leader.ProcessId, Signals.StandStill);
+        await AwaitNoLeader(follower);
+
+        var revision = await Write(follower, "key");
+        Assert.Contains(revision, await watch.RevisionsThrough(revision));
+    }
+
+    [Fact]
     public async Task A_call_fails_when_no_leader_can_be_elected()
     {
         var group = await StartThree(ClusterEngine.Raft);

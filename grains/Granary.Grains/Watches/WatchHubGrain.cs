@@ -211,7 +211,7 @@ internal sealed partial class WatchHubGrain(
 
     private void CheckLeader()
     {
-        _checksWithoutLeader = leadership.IsLeaderAlive ? 0 : _checksWithoutLeader + 1;
+        _checksWithoutLeader = leadership.IsFailoverOverdue ? _checksWithoutLeader + 1 : 0;
         if (_checksWithoutLeader >= ChecksWithoutLeader)
         {
             foreach (var sendBuffer in streams.SendBuffers.Where(static sendBuffer => sendBuffer.RequiresLeader))
