@@ -5,8 +5,8 @@ namespace Granary.Gateway;
 /// <summary>Writes the messages of a stream to the body of an HTTP response, at the client's pace.</summary>
 internal static class StreamedBody
 {
-    /// <summary>How long a canceled write may still wait for the client. A client that reads then receives the call's status.</summary>
-    public static readonly TimeSpan GracePeriod = TimeSpan.FromSeconds(2);
+    // How long a canceled write may still wait for the client. A client that reads then receives the call's status.
+    private static readonly TimeSpan GracePeriod = TimeSpan.FromSeconds(2);
 
     // Kestrel holds a copy of this much for each stream whose client does not read.
     private const int FlushBytes = 64 << 10;
@@ -39,21 +39,30 @@ internal static class StreamedBody
         }
     }
 
+    /// <summary>
+    /// Waits for a write that was started without the token. If that is canceled and the client still does not read, the response is
+    /// aborted. gRPC clients resume after such a reset, whereas the reset that follows a canceled write is final for etcd's Go client.
+    /// </summary>
+    /// <exception cref="OperationCanceledException">The response was aborted.</exception>
+    public static async ValueTask WaitForClient(HttpContext http, Task write, CancellationToken cancellationToken)
+    {
+        await write.WaitAsync(cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        await write.WaitAsync(GracePeriod, CancellationToken.None).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        if (!write.IsCompleted)
+        {
+            http.Abort();
+            await write.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            throw new OperationCanceledException(cancellationToken);
+        }
+
+        await write;
+    }
+
     private static async ValueTask Flush(HttpContext http, CancellationToken cancellationToken)
     {
         try
         {
-            Task flushing = http.Response.BodyWriter.FlushAsync(http.RequestAborted).AsTask();
-            await flushing.WaitAsync(cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-            await flushing.WaitAsync(GracePeriod, CancellationToken.None).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-            if (!flushing.IsCompleted)
-            {
-                http.Abort();
-                await flushing.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-                throw new OperationCanceledException(cancellationToken);
-            }
-
-            await flushing;
+            await WaitForClient(http, http.Response.BodyWriter.FlushAsync(http.RequestAborted).AsTask(), cancellationToken);
         }
         catch (Exception exception) when (exception is IOException || http.RequestAborted.IsCancellationRequested)
         {

@@ -1,4 +1,3 @@
-using System.Diagnostics.CodeAnalysis;
 using Google.Protobuf;
 using Granary.Api.Calls;
 using Granary.Gateway;
@@ -10,7 +9,6 @@ namespace Granary.Hosting.GrpcTransport;
 /// <param name="requests">The requests; null if the method takes only one.</param>
 /// <param name="responses">The responses.</param>
 /// <param name="call">The call.</param>
-[SuppressMessage("Design", "CA1001", Justification = "The source has a timer only once the call is ending, and that timer is short.")]
 internal sealed class GrpcStreams(IAsyncStreamReader<IMessage>? requests, IServerStreamWriter<IMessage> responses, ServerCallContext call)
     : IRequestStream<IMessage>, IResponseStream<IMessage>
 {
@@ -19,9 +17,6 @@ internal sealed class GrpcStreams(IAsyncStreamReader<IMessage>? requests, IServe
 
     private static readonly WriteOptions Flushed = new();
     private static readonly WriteOptions Unflushed = new(WriteFlags.BufferHint);
-
-    // The library resets the stream when a write is canceled, and the client then misses the status.
-    private readonly CancellationTokenSource _reset = new();
 
     public IMessage Current => requests!.Current;
 
@@ -57,17 +52,17 @@ internal sealed class GrpcStreams(IAsyncStreamReader<IMessage>? requests, IServe
             }
 
             responses.WriteOptions = flush ? Flushed : Unflushed;
-            var write = responses.WriteAsync(response, _reset.Token);
-            using var registration = write.IsCompleted ? default : cancellationToken.UnsafeRegister(ResetSoon, _reset);
-            await write;
+            var write = responses.WriteAsync(response, CancellationToken.None);
+            if (!write.IsCompletedSuccessfully)
+            {
+                await StreamedBody.WaitForClient(call.GetHttpContext(), write, cancellationToken);
+            }
         }
         catch (Exception exception) when (IsDisconnection(exception))
         {
             throw new CallerDisconnectedException(exception);
         }
     }
-
-    private static void ResetSoon(object? reset) => ((CancellationTokenSource)reset!).CancelAfter(StreamedBody.GracePeriod);
 
     private Task WritePaced(IMessage response, CancellationToken cancellationToken) =>
         StreamedBody.Write(call.GetHttpContext(), target => PacedMessages.Write(target, response), cancellationToken);

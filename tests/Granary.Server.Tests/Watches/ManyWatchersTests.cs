@@ -97,6 +97,34 @@ public sealed class ManyWatchersTests : IDisposable
     }
 
     [Fact]
+    [Trait(Tier.Name, Tier.Native)]
+    public async Task A_stream_that_stalls_on_small_events_ends_with_a_status_after_which_clients_resume()
+    {
+        await using var server = await InProcessServer.Start(Stop, static options => options with { ResponseMemoryBytes = 100_000 });
+        var streams = server.Services.GetRequiredService<WatchStreams>();
+        var stalled = await OverGrpc(new Watch.WatchClient(server.Channel), "stalled");
+        var healthy = await OverGrpc(new Watch.WatchClient(server.Channel), "healthy");
+        var value = ByteString.CopyFrom(new byte[60_000]);
+        for (var i = 0; i < 20; i++)
+        {
+            await server.Kv.PutAsync(new PutRequest { Key = Bytes("stalled"), Value = value }, cancellationToken: Stop);
+        }
+
+        await server.Kv.PutAsync(new PutRequest { Key = Bytes("healthy"), Value = value }, cancellationToken: Stop);
+        await healthy().WaitAsync(Generous, Stop);
+        await Eventually.Holds("the stalled stream is closed", () => Task.FromResult(streams.Count == 1), Generous, Stop);
+
+        var failure = await Assert.ThrowsAsync<RpcException>(async () =>
+        {
+            for (var i = 0; i < 20; i++)
+            {
+                await stalled().WaitAsync(Generous, Stop);
+            }
+        });
+        Assert.Contains(failure.StatusCode, (StatusCode[])[StatusCode.Unavailable, StatusCode.Internal]);
+    }
+
+    [Fact]
     [Trait(Tier.Name, Tier.Full)]
     public async Task A_slow_stream_keeps_its_memory_for_as_long_as_its_client_reads()
     {
