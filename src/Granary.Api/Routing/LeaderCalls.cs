@@ -88,7 +88,9 @@ internal sealed class LeaderCalls(
                 // A forwarded call gets an ID, by which the leader detects a duplicate. It ends with this method's request context.
                 ForwardedCalls.Mark(!leader.IsOwn);
                 var (sender, over) = origin is null ? (caller, leader.Over) : (caller with { Origin = origin }, connection.TokenOf(leader));
-                LeaderResponses.WriteAttempt? attempt = origin is null ? null : new(origin, minWait);
+
+                // Without an origin there is no second attempt, so a lost write fails after the whole timeout.
+                var attempt = new LeaderResponses.WriteAttempt(origin, origin is null ? _timeout : minWait);
                 return (await responses.Wait(leader, write(leader, sender), attempt, over), leader);
             }
             catch (EtcdException exception) when (origin is not null && MayBeLeaderChange(exception, leader))

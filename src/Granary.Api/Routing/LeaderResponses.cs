@@ -28,7 +28,7 @@ internal sealed class LeaderResponses(ILeadership leadership, LeaderConnection c
         leader.IsOwn ? call(leader) : HedgeRemote(leader, call, over);
 
     /// <summary>Waits for the response to a call.</summary>
-    /// <param name="write">Set if the log can decide the call's outcome.</param>
+    /// <param name="write">Set for a write, which cannot simply be repeated.</param>
     /// <param name="over">Canceled when the term is over or a connection to the leader closes.</param>
     /// <exception cref="EtcdException">The call was rejected, or its outcome is unknown because no response is to be expected.</exception>
     public ValueTask<T> Wait<T>(Leader leader, ValueTask<T> call, WriteAttempt? write, CancellationToken over)
@@ -88,7 +88,7 @@ internal sealed class LeaderResponses(ILeadership leadership, LeaderConnection c
     }
 
     private bool IsLost(Leader leader, WriteAttempt write, TimeSpan waited) =>
-        replica.InFlight.OutcomeOf(write.Origin, out _) == WriteOutcome.Applied
+        (write.Origin is { } origin && replica.InFlight.OutcomeOf(origin, out _) == WriteOutcome.Applied)
         || (waited >= write.MinWait && connection.MayHaveLost(leader, waited));
 
     // Waits until the next check is due.
@@ -98,7 +98,7 @@ internal sealed class LeaderResponses(ILeadership leadership, LeaderConnection c
         return call.IsCompleted;
     }
 
-    /// <param name="Origin">Identifies the attempt in the log.</param>
+    /// <param name="Origin">Identifies the attempt in the log; null below cluster version 3.</param>
     /// <param name="MinWait">How long it may take before it counts as lost although it is not in the log.</param>
-    public readonly record struct WriteAttempt(WriteOrigin Origin, TimeSpan MinWait);
+    public readonly record struct WriteAttempt(WriteOrigin? Origin, TimeSpan MinWait);
 }

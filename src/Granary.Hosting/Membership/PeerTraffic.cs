@@ -23,7 +23,8 @@ internal sealed class PeerTraffic(PeerMetrics metrics, SerializerSessionPool ses
     private const int MaxPreambleBytes = 1024;
     private const uint SiloAddressField = 2;
 
-    // Two silos exchange several messages a second, and take turns among their connections. It is shorter than a request's timeout.
+    // Two silos exchange messages every second, so only a spare connection is ever silent by chance, and Orleans does not replace that.
+    // It is shorter than a request's timeout.
     private const int MaxSilentSeconds = 5;
 
     private static readonly TimeSpan PreambleTimeout = TimeSpan.FromSeconds(5);
