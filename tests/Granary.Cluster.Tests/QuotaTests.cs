@@ -32,6 +32,28 @@ public sealed class QuotaTests : GroupTest
         Assert.InRange((await StatusOf(small)).DbSizeInUse, QuotaBytes - (2 << 20), QuotaBytes + (2 << 20));
     }
 
+    [Fact]
+    [Trait(Tier.Name, Tier.Full)]
+    public async Task A_member_that_has_not_learned_the_quota_of_a_voter_that_is_down_raises_no_alarm()
+    {
+        var group = await StartThree(ClusterEngine.Raft, "--quota-backend-bytes=2MiB");
+        var (large, restarted, informed) = (group.Servers[0], group.Servers[1], group.Servers[2]);
+        await large.Stop(Stop);
+        large.Flags[large.Flags.IndexOf("--quota-backend-bytes=2MiB")] = Quota;
+        await large.StartAgain(Stop);
+        await Eventually.Holds("it knows the quota", async () => (await StatusOf(informed)).DbSizeQuota == QuotaBytes, Generous, Stop);
+        await WriteMebibytes(informed, "key", 4);
+
+        await restarted.Stop(Stop);
+        await large.Stop(Stop);
+        await restarted.StartAgain(Stop);
+        await Eventually.Holds(
+            "it rejects a put", async () => await Record.ExceptionAsync(() => Write(restarted, "rejected")) is not null, Generous, Stop);
+
+        await Write(informed, "accepted");
+        Assert.Empty(await Etcdctl(informed, "alarm", "list"));
+    }
+
     [Theory]
     [InlineData("2MiB")]
     [InlineData("-1")]

@@ -63,7 +63,7 @@ internal sealed partial class Quota(
     /// Admits a request that <see cref="TryAdmit"/> has rejected, if this member only lagged behind a compaction, or did not know a voter's
     /// larger quota.
     /// </summary>
-    /// <exception cref="EtcdException">The store is full. The NOSPACE alarm is active, or another request is raising it.</exception>
+    /// <exception cref="EtcdException">The store is full.</exception>
     public async Task AdmitOrRaiseAlarm(long cost, CancellationToken cancellationToken)
     {
         if (!replica.State.HasAlarm(AlarmType.Nospace))
@@ -75,7 +75,11 @@ internal sealed partial class Quota(
                 return;
             }
 
-            await RaiseAlarm();
+            // The other members may know a larger quota of a voter that is down, and must keep accepting writes.
+            if (cluster.IsComplete)
+            {
+                await RaiseAlarm();
+            }
         }
 
         throw new EtcdException(EtcdError.NoSpace);

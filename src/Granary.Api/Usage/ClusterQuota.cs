@@ -46,6 +46,18 @@ internal sealed class ClusterQuota(
     /// <summary>The quota for the status and the metrics.</summary>
     public long ReportedBytes => Bytes ?? options.QuotaBackendBytes;
 
+    /// <summary>Whether no voter may have a larger quota that this process has never been able to ask for.</summary>
+    public bool IsComplete
+    {
+        get
+        {
+            lock (_gate)
+            {
+                return members.Version < ClusterVersion.RangesAndLimits || OtherVoters.All(voter => _reported.ContainsKey(voter.Id));
+            }
+        }
+    }
+
     // A member without a silo is a witness or has never started.
     private IEnumerable<RegisteredMember> OtherVoters =>
         members.LastKnown.Where(member => member.Id != local.Id && !member.IsLearner && member.Silo.Length > 0);
