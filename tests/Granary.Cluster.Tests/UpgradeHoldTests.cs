@@ -151,7 +151,8 @@ public sealed class UpgradeHoldTests : GroupTest
         {
             var range = new RangeRequest { Key = ByteString.CopyFromUtf8("load/"), RangeEnd = ByteString.CopyFromUtf8("load0") };
             var stored = await Retried(async () => await new KV.KVClient(server.Channel).RangeAsync(range, cancellationToken: Stop));
-            Assert.Empty(_acknowledged.Except(stored.Kvs.Select(static one => KeyValuePair.Create(one.Key.ToStringUtf8(), one.ModRevision))));
+            var revisions = stored.Kvs.ToDictionary(static one => one.Key.ToStringUtf8(), static one => one.ModRevision);
+            Assert.Empty(_acknowledged.Except(revisions));
         }
 
         public async ValueTask DisposeAsync()

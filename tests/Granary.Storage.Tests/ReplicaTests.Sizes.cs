@@ -87,7 +87,7 @@ public abstract partial class ReplicaTests
         var compacted = Math.Max(model.CompactedRevision, 1);
         var later = model.History.Where(change => change.Revision > compacted && change.Pair is not null).Select(change => change.Pair!);
         var versions = model.PairsAt(compacted).Concat(later).ToList();
-        var entries = versions.Count + model.Leases.Count();
+        var entries = versions.Count + model.Leases.Count;
         return versions.Sum(static version => version.Key.Length + version.Value.Length) + (entries * RetainedData.EntryBytes);
     }
 }

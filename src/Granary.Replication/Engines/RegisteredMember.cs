@@ -14,6 +14,6 @@ public sealed record RegisteredMember(
     /// <summary>The version of Granary that was last started as this member; empty if it is unknown.</summary>
     public string Release { get; init; } = "";
 
-    /// <summary>The highest <see cref="ClusterVersion"/> that the member supports and does not hold back; 0 before the first start.</summary>
+    /// <summary>The highest <see cref="ClusterVersion"/> that it supports and does not hold back; 0 before its first start.</summary>
     public int MaxVersion { get; init; }
 }

@@ -30,8 +30,8 @@ public sealed class PostgresReleaseTests : PostgresTest
         }
 
         var lease = (await new Lease.LeaseClient(servers[0].Channel).LeaseGrantAsync(new LeaseGrantRequest { TTL = 1000 }, cancellationToken: Stop)).ID;
-        var holding = NotStarted(null, "--hold-upgrade");
-        Assert.Contains("need an upgrade that cannot be undone", (await holding.StartExpectingRefusal(Stop)).Said, StringComparison.Ordinal);
+        var refusal = await NotStarted(null, "--hold-upgrade").StartExpectingRefusal(Stop);
+        Assert.Contains("need an upgrade that cannot be undone", refusal.Said, StringComparison.Ordinal);
 
         await Upgrade(servers[1]);
         Assert.True(await Database.IsLedBy(servers[0], Stop));
