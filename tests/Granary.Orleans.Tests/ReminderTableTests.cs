@@ -93,9 +93,13 @@ public sealed class ReminderTableTests(BothServers servers)
     public async Task Many_reminders_are_read_while_somebody_compacts()
     {
         await using var server = await Server.Start(Product.Granary, Stop, "--engine=memory");
-        await using var client = new GranaryClient(server.Address);
+        await using var client = new GranaryClient(new GranaryClientOptions { Endpoints = { server.Address }, CallTimeout = Generous });
         var table = Table(client);
-        await Task.WhenAll(Enumerable.Range(0, 2500).Select(number => table.UpsertRow(Reminder(GrainId.Create("test", $"{number}"), "only"), Stop)));
+        foreach (var numbers in Enumerable.Range(0, 2500).Chunk(100))
+        {
+            await Task.WhenAll(numbers.Select(number => table.UpsertRow(Reminder(GrainId.Create("test", $"{number}"), "only"), Stop)));
+        }
+
         var compacting = Task.Run(
             async () =>
             {
