@@ -102,16 +102,17 @@ public sealed class ManyWatchersTests : IDisposable
     {
         await using var server = await InProcessServer.Start(Stop, static options => options with { ResponseMemoryBytes = 100_000 });
         var streams = server.Services.GetRequiredService<WatchStreams>();
-        var stalled = await OverGrpc(new Watch.WatchClient(server.Channel), "stalled");
-        var healthy = await OverGrpc(new Watch.WatchClient(server.Channel), "healthy");
+        var stalled = await OverGrpc(new Watch.WatchClient(server.Channel), "key");
+        var healthy = await OverGrpc(new Watch.WatchClient(server.Channel), "key");
         var value = ByteString.CopyFrom(new byte[60_000]);
+
+        // One event at a time, because a catch-up would join them into a large response.
         for (var i = 0; i < 20; i++)
         {
-            await server.Kv.PutAsync(new PutRequest { Key = Bytes("stalled"), Value = value }, cancellationToken: Stop);
+            await server.Kv.PutAsync(new PutRequest { Key = Bytes("key"), Value = value }, cancellationToken: Stop);
+            await healthy().WaitAsync(Generous, Stop);
         }
 
-        await server.Kv.PutAsync(new PutRequest { Key = Bytes("healthy"), Value = value }, cancellationToken: Stop);
-        await healthy().WaitAsync(Generous, Stop);
         await Eventually.Holds("the stalled stream is closed", () => Task.FromResult(streams.Count == 1), Generous, Stop);
 
         var failure = await Assert.ThrowsAsync<RpcException>(async () =>
