@@ -96,33 +96,49 @@ public sealed class ManyWatchersTests : IDisposable
         Assert.Contains(failure.StatusCode, (StatusCode[])[StatusCode.Unavailable, StatusCode.Internal]);
     }
 
+    // Only the Go client distinguishes the kinds of resets, and it treats one of them as final.
     [Fact]
-    [Trait(Tier.Name, Tier.Native)]
-    public async Task A_stream_that_stalls_on_small_events_ends_with_a_status_after_which_clients_resume()
+    [Trait(Tier.Name, Tier.Full)]
+    public async Task A_paused_etcdctl_resumes_its_watch_after_its_stream_was_ended()
     {
-        await using var server = await InProcessServer.Start(Stop, static options => options with { ResponseMemoryBytes = 100_000 });
-        var streams = server.Services.GetRequiredService<WatchStreams>();
-        var stalled = await OverGrpc(new Watch.WatchClient(server.Channel), "key");
+        const int Puts = 20;
+        await using var server = await TestSupport.Server.Start(Product.Granary, Stop, "--engine=memory", "--answer-memory-bytes=100000");
         var healthy = await OverGrpc(new Watch.WatchClient(server.Channel), "key");
-        var value = ByteString.CopyFrom(new byte[60_000]);
-
-        // One event at a time, because a catch-up would join them into a large response.
-        for (var i = 0; i < 20; i++)
+        using var paused = Tool.StartEtcdctl(server, "watch", "key");
+        try
         {
-            await server.Kv.PutAsync(new PutRequest { Key = Bytes("key"), Value = value }, cancellationToken: Stop);
-            await healthy().WaitAsync(Generous, Stop);
+            await AwaitWatchers(2);
+            Signals.Send(paused, Signals.StandStill);
+
+            // One event at a time, because a catch-up would join them into a large response, which is written in another way.
+            for (var i = 0; i < Puts; i++)
+            {
+                var put = new PutRequest { Key = Bytes("key"), Value = Bytes($"{i}".PadRight(60_000)) };
+                await new KV.KVClient(server.Channel).PutAsync(put, cancellationToken: Stop);
+                await healthy().WaitAsync(Generous, Stop);
+            }
+
+            await AwaitWatchers(1);
+            Signals.Send(paused, Signals.Continue);
+
+            for (var i = 0; i < Puts; i++)
+            {
+                foreach (var expected in (string[])["PUT", "key", $"{i}"])
+                {
+                    Assert.Equal(expected, (await paused.StandardOutput.ReadLineAsync(Stop).AsTask().WaitAsync(Generous, Stop))?.TrimEnd());
+                }
+            }
+        }
+        finally
+        {
+            paused.Kill();
         }
 
-        await Eventually.Holds("the stalled stream is closed", () => Task.FromResult(streams.Count == 1), Generous, Stop);
-
-        var failure = await Assert.ThrowsAsync<RpcException>(async () =>
-        {
-            for (var i = 0; i < 20; i++)
-            {
-                await stalled().WaitAsync(Generous, Stop);
-            }
-        });
-        Assert.Contains(failure.StatusCode, (StatusCode[])[StatusCode.Unavailable, StatusCode.Internal]);
+        Task AwaitWatchers(int count) => Eventually.Holds(
+            $"there are {count} watchers",
+            async () => await RaftGroup.Metric(server, "etcd_debugging_mvcc_watcher_total", Stop) == count,
+            Generous,
+            Stop);
     }
 
     [Fact]
