@@ -10,23 +10,21 @@ public sealed partial class RocksStore
     /// <summary>Completes with the <see cref="Failure"/>, once <see cref="CheckForFailure"/> has found it.</summary>
     public Task<string> Failed => _failed.Task;
 
-    // RocksDB counts them only in the default column family, whichever family had the error.
-    private long BackgroundErrors => Using(() => Property("rocksdb.background-errors"u8, Family.Meta));
+    // RocksDB counts them only in the default column family, whichever family had the error. The caller keeps the database open.
+    private long BackgroundErrors => Property("rocksdb.background-errors"u8, Family.Meta);
 
     /// <summary>Sets <see cref="Failure"/> if a background error has made RocksDB reject writes.</summary>
     public void CheckForFailure()
     {
-        if (BackgroundErrors == 0 || Failure is not null)
-        {
-            return;
-        }
-
         Enter();
         try
         {
-            // Only a write returns the error.
-            using var empty = new RocksBatch();
-            WriteInOrder(empty);
+            if (BackgroundErrors > 0 && Failure is null)
+            {
+                // Only a write returns the error.
+                using var empty = new RocksBatch();
+                WriteInOrder(empty);
+            }
         }
         catch (StoreFullException)
         {
