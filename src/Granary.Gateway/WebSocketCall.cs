@@ -27,13 +27,14 @@ internal static class WebSocketCall
         using var closing = ended.Token.Register(() => aborted.CancelAfter(ClosingTime));
         var requests = new Pipe();
         var receiving = Receive(socket, requests.Writer, ended);
+        var responder = new WebSocketResponder(http, socket, ended.Token, aborted.Token);
         try
         {
-            var responder = new WebSocketResponder(http, socket, ended.Token, aborted.Token);
             await serve(new JsonExchange(http, requests.Reader, responder, token, ended.Token));
 
             // Discard any further requests.
             await requests.Reader.CompleteAsync();
+            await responder.Sending;
             await socket.CloseOutputAsync(WebSocketCloseStatus.NormalClosure, null, aborted.Token);
             ended.CancelAfter(ClosingTime);
             await receiving;
@@ -47,6 +48,7 @@ internal static class WebSocketCall
             await ended.CancelAsync();
             await receiving.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             await requests.Reader.CompleteAsync();
+            await responder.Sending.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             await AcknowledgeClose(socket).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
     }

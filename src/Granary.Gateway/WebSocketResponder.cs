@@ -13,21 +13,35 @@ namespace Granary.Gateway;
 internal sealed class WebSocketResponder(HttpContext http, WebSocket socket, CancellationToken closed, CancellationToken aborted)
     : IJsonResponder
 {
-    public Task Write(ReadOnlyMemory<byte> json) =>
-        closed.IsCancellationRequested ? Task.FromCanceled(closed) : socket.SendAsync(json, WebSocketMessageType.Text, endOfMessage: true, aborted).AsTask();
+    /// <summary>The last message in several frames, which may outlast its canceled call. Nothing else can be sent before it ends.</summary>
+    public Task Sending { get; private set; } = Task.CompletedTask;
+
+    public async Task Write(ReadOnlyMemory<byte> json)
+    {
+        closed.ThrowIfCancellationRequested();
+        await Sending.WaitAsync(closed);
+        await socket.SendAsync(json, WebSocketMessageType.Text, endOfMessage: true, aborted);
+    }
 
     // Canceling the send itself would abort the socket, and the client would not receive the reason.
-    public Task WriteResult(IMessage response, CancellationToken cancellationToken) => JsonResult.IsSmall(response)
-        ? Write(JsonResult.Of(response)).WaitAsync(cancellationToken)
-        : WriteInFrames(response, cancellationToken);
+    public Task WriteResult(IMessage response, CancellationToken cancellationToken)
+    {
+        cancellationToken.ThrowIfCancellationRequested();
+        if (JsonResult.IsSmall(response))
+        {
+            return Write(JsonResult.Of(response)).WaitAsync(cancellationToken);
+        }
+
+        closed.ThrowIfCancellationRequested();
+        Sending = WriteInFrames(response, cancellationToken);
+        return Sending.WaitAsync(cancellationToken);
+    }
 
     public Task WriteError(StatusCode code, string text, bool isInStream) => Write(isInStream ? GatewayErrors.LastLine(code, text) : GatewayErrors.Body(code, text));
 
-    // No other message can be sent before the last frame, so a canceled message is either completed in time or aborts the socket.
+    // A canceled message is either completed in time or aborts the socket.
     private async Task WriteInFrames(IMessage response, CancellationToken cancellationToken)
     {
-        closed.ThrowIfCancellationRequested();
-        cancellationToken.ThrowIfCancellationRequested();
         using var timeout = CancellationTokenSource.CreateLinkedTokenSource(aborted);
         using var canceling = cancellationToken.Register(() => timeout.CancelAfter(WebSocketCall.ClosingTime));
         var frame = new ArrayBufferWriter<byte>();
