@@ -1,9 +1,9 @@
 using CsCheck;
-using FilterType = Granary.Protos.WatchCreateRequest.Types.FilterType;
 using Google.Protobuf;
 using Granary.Grains.Watches;
 using Granary.Model;
 using Granary.Protos;
+using FilterType = Granary.Protos.WatchCreateRequest.Types.FilterType;
 
 namespace Granary.Grains.Tests.Watches;
 
