@@ -85,6 +85,11 @@ public sealed class PostgresGroup : MemberGroup
                 Directory.Delete(server.DataDirectory, recursive: true);
                 await server.StartAgain(cancellationToken);
             }
+            catch (InvalidOperationException) when (server.Program is not null && WasOvertakenByTruncation(server))
+            {
+                // A release exits if the log is truncated past its replica while its silo starts. A supervisor would restart it.
+                await server.StartAgain(cancellationToken);
+            }
         }
     }
 
@@ -97,4 +102,7 @@ public sealed class PostgresGroup : MemberGroup
 
         await Database.DisposeAsync();
     }
+
+    private static bool WasOvertakenByTruncation(Server server) =>
+        server.Log.TrimEnd().Split('\n')[^1].Contains("which the log no longer contains", StringComparison.Ordinal);
 }
