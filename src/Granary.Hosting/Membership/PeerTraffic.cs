@@ -23,7 +23,7 @@ internal sealed class PeerTraffic(PeerMetrics metrics, SerializerSessionPool ses
     private const int MaxPreambleBytes = 1024;
     private const uint SiloAddressField = 2;
 
-    // Two silos exchange messages every second, so only a spare connection is ever silent by chance, and Orleans does not replace that.
+    // Two silos exchange messages every second, so only a spare connection can be silent and healthy, and Orleans does not replace it.
     // It is shorter than a request's timeout.
     private const int MaxSilentSeconds = 5;
 
