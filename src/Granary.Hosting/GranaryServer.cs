@@ -42,7 +42,9 @@ internal sealed partial class GranaryServer : IAsyncDisposable
     public bool IsOutOfMemory => _outOfMemory.Task.IsCompleted;
 
     /// <summary>Whether the server has asked to be replaced, and its log and its engine are intact.</summary>
-    public bool NeedsRestart => _context.Restart.IsRequested && _storage?.Log.Failure is null && !_engine.Failed.IsCompleted;
+    public bool NeedsRestart => _context.Restart.IsRequested && IsLogIntact && !_engine.Failed.IsCompleted;
+
+    private bool IsLogIntact => _storage is null || _storage.Log.Failure is null || _storage.IsOutdated();
 
     /// <summary>Starts a server; it serves when this returns, and until it is disposed.</summary>
     /// <param name="options">The server's settings.</param>

@@ -10,4 +10,7 @@ internal sealed record ServerStorage(Replica Replica, ICommitLog Log, TemporaryS
 {
     /// <summary>Completes with the reason when the replica's store can no longer be written.</summary>
     public Task<string> StoreFailed { get; init; } = new TaskCompletionSource<string>().Task;
+
+    /// <summary>Returns whether the log has failed only because the replica lags too far, which a restart repairs.</summary>
+    public Func<bool> IsOutdated { get; init; } = static () => false;
 }

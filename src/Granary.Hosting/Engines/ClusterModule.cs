@@ -117,9 +117,16 @@ internal abstract class ClusterModule(ServerContext server) : EngineModule(serve
         var replica = disk.Replica ?? disk.OpenReplica(Server.Diagnostics.Meters, cancellationToken);
         await disk.Verified;
         disk.StartUpkeep(() => engine.Members.Version >= ClusterVersion.BlobFiles);
-        var roles = resources.Add(new RoleLoop(engine, replica, Options.Times, log with { Capacity = disk.Capacity }, Loggers));
+        var roles = resources.Add(new RoleLoop(engine, replica, Options.Times, log with { Capacity = disk.Capacity }, Loggers)
+        {
+            OnOutdated = Server.Restart.Request,
+        });
         engine.ReplicaSource.CatchUp(roles.Follower, cancellationToken);
         _opened = (engine, roles, tls);
-        return new ServerStorage(replica, roles.Log, disk.TemporarySpace, engine.Location) { StoreFailed = disk.Failed };
+        return new ServerStorage(replica, roles.Log, disk.TemporarySpace, engine.Location)
+        {
+            StoreFailed = disk.Failed,
+            IsOutdated = () => roles.IsOutdated,
+        };
     }
 }

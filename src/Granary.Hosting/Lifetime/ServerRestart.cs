@@ -4,7 +4,7 @@ namespace Granary.Hosting.Lifetime;
 
 /// <summary>
 /// A server's request to be replaced by a new one on the same data directory. A silo can neither change its address nor return from the
-/// dead.
+/// dead, and on PostgreSQL only a start can replace a replica with a base snapshot.
 /// </summary>
 internal sealed partial class ServerRestart(ILogger logger)
 {

@@ -72,6 +72,12 @@ public sealed partial class RoleLoop : IDisposable
     /// <summary>Whether this member is the leader, and rejects writes for a lack of space that another leader would not have.</summary>
     public bool IsOwnDiskFull => _leading is { IsOwnDiskFull: true };
 
+    /// <summary>Called with the reason, before the log fails, if the engine no longer has the record that the replica needs next.</summary>
+    public Action<string>? OnOutdated { get; init; }
+
+    /// <summary>Whether the log has failed only for that reason. A new start seeds the replica again.</summary>
+    public bool IsOutdated { get; private set; }
+
     internal int Version => _logOptions.ClusterVersion();
 
     internal ulong MemberId { get; private set; }
@@ -139,15 +145,25 @@ public sealed partial class RoleLoop : IDisposable
         {
             // The process is stopping, which cancels every wait for the engine.
         }
+        catch (ReplicaTooOldException exception) when (OnOutdated is not null)
+        {
+            IsOutdated = true;
+            OnOutdated(exception.Message);
+            Fail(exception.Message);
+        }
         catch (Exception exception)
         {
-            _failure = exception.Message;
-
             // Only an unexpected exception needs its stack trace.
             LogFailed(_loggers.CreateLogger<RoleLoop>(), exception is EngineFailedException ? null : exception, exception.Message);
-            _known.End();
-            _failed.TrySetResult();
+            Fail(exception.Message);
         }
+    }
+
+    private void Fail(string reason)
+    {
+        _failure = reason;
+        _known.End();
+        _failed.TrySetResult();
     }
 
     private void Lead(ILeaderTerm term)
