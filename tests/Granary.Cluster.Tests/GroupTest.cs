@@ -49,6 +49,27 @@ public abstract class GroupTest : ClusterTest, IAsyncDisposable
         return group;
     }
 
+    /// <summary>Starts three members of a release. Its build for the .NET runtime needs a longer election timeout still.</summary>
+    protected async Task<MemberGroup> StartReleased(ClusterEngine engine, string release)
+    {
+        const string Timeout = "--election-timeout=5000";
+        if (engine == ClusterEngine.Raft)
+        {
+            var raft = Own(new RaftGroup(Product.Granary, Timeout) { Program = release });
+            await raft.Found(3, Stop);
+            return raft;
+        }
+
+        var group = Own(await PostgresGroup.Start(0, hasWires: false, diskMebibytes: null, Stop, Timeout));
+        group.Program = release;
+        for (var i = 0; i < 3; i++)
+        {
+            await group.Grow(Stop);
+        }
+
+        return group;
+    }
+
     protected static Task AwaitCurrentVersion(MemberGroup group) => Task.WhenAll(group.Servers.Select(server => Eventually.Holds(
         "it knows the version", async () => await RaftGroup.Metric(server, "granary_cluster_version", Stop) >= 3, Generous, Stop)));
 

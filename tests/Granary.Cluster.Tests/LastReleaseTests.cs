@@ -42,17 +42,8 @@ public sealed class LastReleaseTests : RaftTest
     }
 
     [Fact]
-    public async Task PostgreSQL_members_are_upgraded()
-    {
-        await using var group = await PostgresGroup.Start(0, hasWires: false, diskMebibytes: null, Stop, "--election-timeout=5000");
-        group.Program = await Releases.Program(Releases.Last, Stop);
-        for (var i = 0; i < 3; i++)
-        {
-            await group.Grow(Stop);
-        }
-
-        await Upgrade(group);
-    }
+    public async Task PostgreSQL_members_are_upgraded() =>
+        await Upgrade(await StartReleased(ClusterEngine.Postgres, await Releases.Program(Releases.Last, Stop)));
 
     private async Task Upgrade(MemberGroup group)
     {

@@ -81,26 +81,6 @@ public sealed class UpgradeHoldTests : GroupTest
         Assert.Equal(1 << 20, (await Get(server, $"large{LargeMebibytes - 1}"))!.Value.Length);
     }
 
-    private async Task<MemberGroup> StartReleased(ClusterEngine engine, string release)
-    {
-        const string Timeout = "--election-timeout=5000";
-        if (engine == ClusterEngine.Raft)
-        {
-            var raft = Own(new RaftGroup(Product.Granary, Timeout) { Program = release });
-            await raft.Found(3, Stop);
-            return raft;
-        }
-
-        var group = Own(await PostgresGroup.Start(0, hasWires: false, diskMebibytes: null, Stop, Timeout));
-        group.Program = release;
-        for (var i = 0; i < 3; i++)
-        {
-            await group.Grow(Stop);
-        }
-
-        return group;
-    }
-
     private static async Task Restart(Server server, string? program, params string[] flags)
     {
         Assert.Equal(0, await server.Stop(Stop));
