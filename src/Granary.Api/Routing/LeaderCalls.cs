@@ -24,6 +24,14 @@ internal sealed class LeaderCalls(
     private static readonly TimeSpan RetryInterval = TimeSpan.FromMilliseconds(20);
 
     private readonly TimeSpan _timeout = options.WriteTimeout;
+    private long _rebuilt;
+    private long _fenced;
+
+    /// <summary>The number of writes whose response was lost, and was rebuilt from the log.</summary>
+    public long RebuiltCount => Interlocked.Read(ref _rebuilt);
+
+    /// <summary>The number of writes that their leader has fenced, and that were then sent again.</summary>
+    public long FencedCount => Interlocked.Read(ref _fenced);
 
     /// <summary>Returns once local reads are linearizable: they reflect every response that was sent before this call.</summary>
     /// <exception cref="EtcdException">Leadership could not be confirmed in time.</exception>
@@ -166,10 +174,12 @@ internal sealed class LeaderCalls(
             switch (replica.InFlight.OutcomeOf(origin, out var applied))
             {
                 case WriteOutcome.Applied:
+                    Interlocked.Increment(ref _rebuilt);
                     return applied;
                 case WriteOutcome.Dropped:
                     return null;
                 case WriteOutcome.Pending when isFenced:
+                    Interlocked.Increment(ref _fenced);
                     return null;
                 case WriteOutcome.Pending when options.Time.GetElapsedTime(start) < timeout:
                     break;

@@ -27,6 +27,7 @@ internal sealed class ServerInstruments
         ICommitLog log,
         ILeadership leadership,
         ReadBarrier barrier,
+        LeaderCalls leaders,
         WatchStreams watches,
         CompactionWorker compaction,
         TrafficCounter traffic,
@@ -51,6 +52,9 @@ internal sealed class ServerInstruments
             "Revisions that are applied and that the watch hub has not delivered yet.",
             () => watches.DeliveredRevision is var delivered and > 0 ? Math.Max(0, replica.State.Revision - delivered) : 0);
 
+        Counter("granary.writes.rebuilt", "Writes whose response was lost, and was rebuilt from the log.", () => leaders.RebuiltCount);
+        Counter("granary.writes.fenced", "Writes that were fenced at their leader, and sent again.", () => leaders.FencedCount);
+
         Gauge("granary.answers.memory.bytes", "Memory reserved by large responses, from when they are read until they are sent.", () => responses.Bytes);
         Counter("granary.answers.large", "Large responses served.", () => responses.LargeCount);
         Gauge("granary.answers.waiting", "Large responses waiting for memory.", () => responses.WaitingCount);
@@ -74,6 +78,8 @@ internal sealed class ServerInstruments
         Gauge("granary.store.compaction.pending.bytes", "Estimated bytes that pending RocksDB compactions must rewrite.",
             () => statistics.Value.PendingCompactionBytes);
         Gauge("granary.store.compactions.running", "RocksDB compactions in progress.", () => statistics.Value.RunningCompactionsCount);
+        Counter("granary.store.blob.collections", "Steps that have rewritten blob files to release their garbage.",
+            () => statistics.Value.BlobCollectionsCount);
         Gauge("granary.store.flushes.running", "Memtable flushes in progress.", () => statistics.Value.RunningFlushesCount);
         Gauge("granary.store.snapshots", "Open RocksDB snapshots. Views between two drains of the write buffer share one.", () => statistics.Value.SnapshotsCount);
     }

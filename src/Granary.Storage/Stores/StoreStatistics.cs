@@ -21,6 +21,9 @@ public sealed record StoreStatistics
 
     public long SnapshotsCount { get; init; }
 
+    /// <summary>The steps that have rewritten blob files since the store was opened.</summary>
+    public long BlobCollectionsCount { get; init; }
+
     /// <summary>Keys that exist now, roughly.</summary>
     public required long KeysCount { get; init; }
 }

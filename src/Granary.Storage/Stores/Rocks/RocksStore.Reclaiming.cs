@@ -19,6 +19,7 @@ public sealed unsafe partial class RocksStore
 
     private volatile bool _usesBlobFiles;
     private long _borrowedBytes;
+    private long _blobCollections;
 
     /// <summary>Whether large values are stored in blob files.</summary>
     public bool UsesBlobFiles => _usesBlobFiles;
@@ -104,6 +105,7 @@ public sealed unsafe partial class RocksStore
             {
                 // RocksDB rounds the number of files down.
                 Rewrite(family, Math.Min(1, (files + 0.5) / blobs.Count));
+                Interlocked.Increment(ref _blobCollections);
             }
             finally
             {

@@ -87,6 +87,7 @@ public sealed unsafe partial class RocksStore : IStore
         RunningCompactionsCount = Property("rocksdb.num-running-compactions"u8, Family.Latest),
         RunningFlushesCount = Property("rocksdb.num-running-flushes"u8, Family.Latest),
         SnapshotsCount = Property("rocksdb.num-snapshots"u8, Family.Latest),
+        BlobCollectionsCount = Interlocked.Read(ref _blobCollections),
         KeysCount = Property("rocksdb.estimate-num-keys"u8, Family.Latest),
     });
 
