@@ -63,7 +63,7 @@ public sealed class AvailabilityCheckerTests
     [Fact]
     public void Only_a_lock_may_exceed_its_deadline()
     {
-        var call = Failed(50, "", StatusCode.DeadlineExceeded);
+        var call = Failed(22, "", StatusCode.DeadlineExceeded);
         Assert.True(IsJustified(call with { Operation = new Operation.Lock("lock", 1) }));
         Assert.False(IsJustified(call));
     }
@@ -78,8 +78,61 @@ public sealed class AvailabilityCheckerTests
     public void Nothing_justifies_a_visible_leader_change_a_duplicate_or_an_internal_error(string text, StatusCode code) =>
         Assert.False(IsJustified(Failed(21, text, code), Of("a", Down, 0, 30)));
 
-    private static bool IsJustified(Call call, params Outage[] outages) =>
-        !new AvailabilityChecker(outages, spareMembers: 1).Violations([call]).Any();
+    [Fact]
+    public void A_lack_of_space_is_justified_by_a_model_above_the_quota() => Assert.Empty(new AvailabilityChecker(
+        new History([Failed(21, "etcdserver: mvcc: database space exceeded")], [], [], []), new Health([], 1), hasExceededQuota: true).Violations());
+
+    [Fact]
+    public void A_read_replica_costs_no_quorum()
+    {
+        var health = new Health([Of("b", Down, 0, 30), Of("replica", Down, 0, 30)], spareVoters: 1, "replica");
+        Assert.NotEmpty(new AvailabilityChecker(new History([Timeout], [], [], []), health).Violations());
+    }
+
+    [Fact]
+    public void A_late_response_is_justified_only_by_a_pause_of_its_member()
+    {
+        Assert.True(IsJustified(Written(20, 45), Of("a", Paused, 21, 30)));
+        Assert.False(IsJustified(Written(20, 45), Of("a", CutOff, 0, 50)));
+    }
+
+    [Fact]
+    public void A_member_that_has_just_served_a_write_must_wait_for_the_next_leader()
+    {
+        var refused = Failed(21, "etcdserver: no leader");
+        Assert.Empty(Violations([Written(17, 18), refused], []));
+        Assert.NotEmpty(Violations([Written(20, 20.5), refused], []));
+    }
+
+    [Fact]
+    public void A_watch_may_close_only_while_its_member_is_down()
+    {
+        var closed = Watching(until: 21) with { Failure = Reset.Failure };
+        Assert.Empty(Violations([], [closed], Of("a", Down, 20.5, 30)));
+        Assert.NotEmpty(Violations([], [closed], Of("b", Down, 20.5, 30), Of("a", CutOff, 0, 30)));
+    }
+
+    [Fact]
+    public void A_watch_may_lack_an_event_only_briefly_or_at_an_unhealthy_member()
+    {
+        Call[] writes = [Written(20, 21)];
+        var delivered = Watching(until: 40) with { Responses = [[new Change(2, "k", "v", null)]], Arrivals = [TimeSpan.FromSeconds(30)] };
+        Assert.Empty(Violations(writes, [delivered]));
+        Assert.NotEmpty(Violations(writes, [delivered with { Arrivals = [TimeSpan.FromSeconds(32)] }]));
+        Assert.NotEmpty(Violations(writes, [Watching(until: 40)]));
+        Assert.Empty(Violations(writes, [Watching(until: 40)], Of("a", CutOff, 20, 35)));
+        Assert.Empty(Violations(writes, [Watching(until: 40) with { Key = "other" }]));
+    }
+
+    private static bool IsJustified(Call call, params Outage[] outages) => !Violations([call], [], outages).Any();
+
+    private static IEnumerable<string> Violations(Call[] calls, Watcher[] watchers, params Outage[] outages) =>
+        new AvailabilityChecker(new History(calls, [], watchers, []), new Health(outages, spareVoters: 1)).Violations();
+
+    private static Watcher Watching(double until) => new("the watcher", 1, []) { Member = "a", Closed = TimeSpan.FromSeconds(until) };
+
+    private static Call Written(double start, double end) =>
+        new(1, new Operation.Write(["k"], "v"), TimeSpan.FromSeconds(start), TimeSpan.FromSeconds(end), new Answer(2, true, [])) { Member = "a" };
 
     private static Outage Of(string member, OutageKind kind, double start, double end) =>
         new(member, kind, TimeSpan.FromSeconds(start), TimeSpan.FromSeconds(end));

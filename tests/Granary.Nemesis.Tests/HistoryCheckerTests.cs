@@ -104,7 +104,7 @@ public sealed class HistoryCheckerTests
     public void A_value_of_nobody_is_found() => Finds("nobody has written", Kept with { Log = [.. Kept.Log, new Change(12, "x", "x", null)], Final = [.. Kept.Final, new Pair("x", "x", 12)] });
 
     [Fact]
-    public void A_deletion_of_nobody_is_found() => Finds("nobody has deleted", Kept with { Log = [.. Kept.Log, new Change(12, "a", null, "2")], Final = [new Pair("lock/1b", "", 10)] });
+    public void A_deletion_of_nobody_is_found() => Finds("no call has deleted", Kept with { Log = [.. Kept.Log, new Change(12, "a", null, "2")], Final = [new Pair("lock/1b", "", 10)] });
 
     [Fact]
     public void A_revision_that_is_missing_is_found() =>
@@ -148,16 +148,16 @@ public sealed class HistoryCheckerTests
     public void Other_pairs_at_the_end_are_found() => Finds("at the end", Kept with { Final = [] });
 
     [Fact]
-    public void A_gap_in_a_watch_is_found() => Finds("was told", Watched([[Kept.Log[0]], [Kept.Log[3]]]));
+    public void A_gap_in_a_watch_is_found() => Finds("where the log has", Watched([[Kept.Log[0]], [Kept.Log[3]]]));
 
     [Fact]
-    public void A_repeated_event_is_found() => Finds("was told", Watched([[Kept.Log[0]], [Kept.Log[0]], [Kept.Log[1], Kept.Log[2]]]));
+    public void A_repeated_event_is_found() => Finds("where the log has", Watched([[Kept.Log[0]], [Kept.Log[0]], [Kept.Log[1], Kept.Log[2]]]));
 
     [Fact]
     public void A_revision_in_two_responses_is_found() => Finds("in parts", Watched([[Kept.Log[0]], [Kept.Log[1]], [Kept.Log[2]]]));
 
     [Fact]
-    public void Events_out_of_order_are_found() => Finds("was told", Watched([[Kept.Log[1], Kept.Log[2]], [Kept.Log[0]]]));
+    public void Events_out_of_order_are_found() => Finds("where the log has", Watched([[Kept.Log[1], Kept.Log[2]], [Kept.Log[0]]]));
 
     [Fact]
     public void A_right_that_is_given_and_taken_is_no_violation() => Assert.Empty(HistoryChecker.Violations(WithUser));
@@ -191,18 +191,56 @@ public sealed class HistoryCheckerTests
         });
 
     [Fact]
-    public void An_increment_without_a_response_may_take_effect() =>
-        Assert.Empty(HistoryChecker.Violations(IncrementedTwice(null, Yes(13) with { Count = 2 })));
+    public void A_write_without_a_response_counts_toward_the_version() =>
+        Assert.Empty(HistoryChecker.Violations(Counted("first", Yes(13) with { Version = 2 })));
 
     [Fact]
-    public void A_duplicated_increment_is_found() => Finds("too often", IncrementedTwice(Yes(13) with { Count = 2 }));
+    public void A_failed_write_does_not_excuse_the_duplicate_of_another() =>
+        Finds("more than once", Counted("second", Yes(13) with { Version = 2 }));
 
     [Fact]
-    public void A_wrong_count_is_found() => Finds("miscounted", IncrementedTwice(null, Yes(13) with { Count = 1 }));
+    public void A_wrong_version_is_found() => Finds("wrong version", Counted("first", Yes(13) with { Version = 1 }));
 
     [Fact]
-    public void Two_responses_for_one_increment_are_found() =>
-        Finds("lost or miscounted", IncrementedTwice(null, Yes(13) with { Count = 2 }, Yes(13) with { Count = 2 }));
+    public void A_failed_deletion_does_not_excuse_an_earlier_one() =>
+        Finds("no call has deleted", Changed(11, static call => call with { Start = TimeSpan.FromSeconds(30) }));
+
+    [Fact]
+    public void A_failed_deletion_of_a_range_excuses_one_of_its_keys_but_no_other()
+    {
+        Assert.Empty(HistoryChecker.Violations(Changed(11, static call => call with { Operation = new Operation.Delete("b", "d") })));
+        Finds("no call has deleted", Changed(11, static call => call with { Operation = new Operation.Delete("d", "e") }));
+    }
+
+    [Fact]
+    public void A_range_deletion_that_leaves_a_key_is_found() =>
+        Finds("remains after its deletion", Changed(9, static call => call with { Operation = new Operation.Delete("a", "c") }));
+
+    [Fact]
+    public void A_lost_grant_is_found()
+    {
+        var renewal = new Operation.Renew(0x1a, TimeSpan.FromSeconds(5));
+        Finds("a granted lease does not exist", With(At(26, 27, renewal, No(9))));
+        Assert.Empty(HistoryChecker.Violations(With(At(29, 30, renewal, No(11)))));
+    }
+
+    [Fact]
+    public void A_revocation_that_meets_its_own_duplicate_is_found()
+    {
+        var failure = new Failure("a", TimeSpan.FromSeconds(27), StatusCode.NotFound, "etcdserver: requested lease not found");
+        Finds("a granted lease does not exist", With(At(26, 27, new Operation.Revoke(0x1b), null) with { Failure = failure }));
+    }
+
+    [Fact]
+    public void A_key_that_outlives_a_revocation_is_found() => Finds("outlived the revocation", With(At(12, 13, new Operation.Revoke(7), Yes(6))));
+
+    [Fact]
+    public void Auto_compaction_may_remove_only_the_history_before_its_retention()
+    {
+        var history = With(At(30, 31, new Operation.Read("a", Revision: 3), No(0)));
+        Assert.Empty(HistoryChecker.Violations(history with { Retention = TimeSpan.FromSeconds(10) }));
+        Finds("compacted, or not", history with { Retention = TimeSpan.FromSeconds(29) });
+    }
 
     [Fact]
     public void A_response_that_was_rebuilt_from_a_later_state_is_found() =>
@@ -212,11 +250,17 @@ public sealed class HistoryCheckerTests
     public void A_rejected_write_that_took_effect_is_found() =>
         Finds("rejected write", Changed(4, static call => call with { Failure = new("a", call.End, StatusCode.Unauthenticated, "") }));
 
-    private static History IncrementedTwice(params Answer?[] answers) => Kept with
+    // The write of "first" has failed, and that of "second" has the given response.
+    private static History Counted(string earlierValue, Answer answer) => Kept with
     {
-        Calls = [.. Kept.Calls, .. answers.Select(static answer => At(30, 31, new Operation.Increment("n"), answer))],
-        Log = [.. Kept.Log, new Change(12, "n", "", null), new Change(13, "n", "", "")],
-        Final = [.. Kept.Final, new Pair("n", "", 13)],
+        Calls =
+        [
+            .. Kept.Calls,
+            At(30, 31, new Operation.Write(["n"], "first") { ReadsVersion = true }, null),
+            At(30, 31, new Operation.Write(["n"], "second") { ReadsVersion = true }, answer),
+        ],
+        Log = [.. Kept.Log, new Change(12, "n", earlierValue, null), new Change(13, "n", "second", earlierValue)],
+        Final = [.. Kept.Final, new Pair("n", "second", 13)],
     };
 
     private static History WithUser => Kept with

@@ -24,18 +24,35 @@ public sealed class MachineTests
     }
 
     [Fact]
+    public async Task A_write_waits_for_a_stalled_flush()
+    {
+        await using var server = Server.NotStarted(Product.Granary);
+        using var machine = new Machine(server);
+        await machine.Install(Stop);
+        await server.StartAgain(Stop);
+        var kv = new KV.KVClient(server.Channel);
+        await kv.PutAsync(new PutRequest { Key = Bytes("first") }, cancellationToken: Stop);
+
+        machine.DelayFlushes(TimeSpan.FromDays(1));
+        var put = kv.PutAsync(new PutRequest { Key = Bytes("second") }, cancellationToken: Stop).ResponseAsync;
+        await Assert.ThrowsAsync<TimeoutException>(() => put.WaitAsync(TimeSpan.FromSeconds(1), Stop));
+        machine.DelayFlushes(TimeSpan.Zero);
+        await put;
+    }
+
+    [Fact]
     public async Task A_server_sees_a_step_of_its_clock_but_not_a_freeze()
     {
         await using var group = new RaftGroup(Product.Granary, "--engine=raft");
         var server = group.Prepare(1)[0];
-        using var clock = new MachineClock(server);
-        await clock.Install(Stop);
+        using var machine = new Machine(server);
+        await machine.Install(Stop);
         await group.StartAll(Stop);
         var leases = new Lease.LeaseClient(server.Channel);
         var lease = await leases.LeaseGrantAsync(new LeaseGrantRequest { TTL = 8 }, cancellationToken: Stop);
 
-        clock.Step(TimeSpan.FromDays(1));
-        Assert.True(await clock.Freeze(() => Task.Delay(TimeSpan.FromSeconds(lease.TTL), Stop), Stop));
+        machine.StepClock(TimeSpan.FromDays(1));
+        Assert.True(await machine.Freeze(() => Task.Delay(TimeSpan.FromSeconds(lease.TTL), Stop), Stop));
         Assert.True((await leases.LeaseTimeToLiveAsync(new LeaseTimeToLiveRequest { ID = lease.ID }, cancellationToken: Stop)).TTL > 0);
         await Eventually.Holds("the server reports the next day", IsAhead, Generous, Stop);
 

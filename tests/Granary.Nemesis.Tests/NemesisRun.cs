@@ -1,105 +1,154 @@
-using System.Diagnostics;
 using Granary.Nemesis.Tests.Faults;
 using Granary.Nemesis.Tests.Histories;
+using Granary.Nemesis.Tests.Load;
+using Granary.Nemesis.Tests.Scenarios;
 
 namespace Granary.Nemesis.Tests;
 
-/// <summary>Injects random faults into a cluster under client load, and checks that every guarantee of the API holds.</summary>
-internal static class NemesisRun
+/// <summary>Runs one scenario: it injects the faults into a cluster under load, and checks that every guarantee holds.</summary>
+internal sealed class NemesisRun(Scenario scenario, CancellationToken stop)
 {
     // A fault can miss: its process may have exited, or leadership may have changed, just before it.
-    private const int MaxAttempts = 5;
+    private const int MaxAttempts = 3;
 
-    private static CancellationToken Stop => TestContext.Current.CancellationToken;
+    // The number of writes that must be acknowledged between two steps.
+    private const int WritesBetween = 30;
 
-    // The number of calls that must get a response between two faults.
-    private static int CallsBetween => Tier.Count(quick: 40, full: 500, "GRANARY_NEMESIS_CALLS");
+    public Journal Journal { get; } = new();
 
-    // The number of calls that must get a response in the whole run. If it is set, the clients saturate the cluster.
-    private static int Operations => Tier.Count(quick: 0, full: 0, "GRANARY_NEMESIS_OPERATIONS");
+    public HashSet<RarePath> Reached { get; } = [];
 
-    public static async Task Check(Scenario scenario)
+    /// <summary>The numbers of calls, errors and faults.</summary>
+    public string Statistics { get; private set; } = "";
+
+    /// <summary>The members' logs.</summary>
+    public string Logs { get; private set; } = "";
+
+    /// <summary>Anything that goes wrong becomes a violation in the <see cref="Journal"/>.</summary>
+    public Task Run() => Report(async () =>
     {
-        var (seed, clock, output) = (Seeds.Next("GRANARY_NEMESIS_SEED"), Stopwatch.StartNew(), TestContext.Current.TestOutputHelper!);
-        output.WriteLine($"times count from {DateTime.UtcNow:O}");
         await using var testbed = new Testbed(scenario);
-        await testbed.Start(Stop);
-        using var workload = new Workload(testbed.FullMembers, clock, seed, saturates: Operations > 0);
-        (testbed.Group as RaftGroup)?.LogIn = async server =>
-        {
-            await workload.Logins.Renew(server.Channel, Logins.Root, workload.Logins.Of(Logins.Root));
-            return workload.Logins.Of(Logins.Root);
-        };
-        var (random, outages) = (new Random(seed), new OutageRecorder(testbed.Group, clock));
-        var injector = new FaultInjector(testbed, outages, workload.Logins, random);
-        var rounds = Tier.Count(quick: 1, full: scenario.Rounds, "GRANARY_NEMESIS_ROUNDS");
         try
         {
-            var history = await Run([.. Enumerable.Range(0, rounds).SelectMany(_ => Round(scenario, random))], injector, workload);
-            var failures = history.Calls.Select(static call => call.Failure).OfType<Failure>().CountBy(static failure => failure.Kind);
-            output.WriteLine(
-                $"{history.Calls.Count} operations in {clock.Elapsed.TotalSeconds:F0} s: {workload.Answered} responses, " +
-                $"{history.Log.Count} events; errors: {string.Join(", ", failures)}\n{injector.Counts}");
-            var availability = new AvailabilityChecker(outages.Outages, spareMembers: scenario.Members - scenario.Quorum);
-            List<string> violations =
-                [.. HistoryChecker.Violations(history), .. availability.Violations(scenario.IsMixed ? [] : history.Calls)];
-            Assert.True(violations.Count == 0, $"seed {seed}, {violations.Count} violations:\n{string.Join('\n', violations.Take(50))}");
-            Assert.All(scenario.Faults, fault => Assert.True(injector.CountOf(fault) > 0, $"seed {seed}: {fault} never struck"));
-        }
-        catch (Exception) when (!Stop.IsCancellationRequested)
-        {
-            output.WriteLine($"{string.Join('\n', outages.Outages)}\n{testbed.Group.Logs}");
-            throw;
-        }
-    }
-
-    // Every kind of fault once, in random order, in sets that strike together.
-    private static Fault[][] Round(Scenario scenario, Random random)
-    {
-        var faults = scenario.Faults.ToArray();
-        random.Shuffle(faults);
-        var alone = faults.Intersect(FaultInjector.Exclusive).Chunk(1);
-        Fault[][] sets = [.. alone, .. faults.Except(FaultInjector.Exclusive).Chunk(scenario.Overlap)];
-        random.Shuffle(sets);
-        return sets;
-    }
-
-    private static async Task<History> Run(Fault[][] plan, FaultInjector injector, Workload workload)
-    {
-        using var ending = new CancellationTokenSource();
-        var working = workload.Run(ending.Token);
-        try
-        {
-            foreach (var (step, faults) in plan.Index())
-            {
-                var missing = faults;
-                for (var attempt = 0; attempt < MaxAttempts && missing.Length > 0; attempt++)
-                {
-                    await AwaitProgress(step);
-                    missing = await injector.Strike(missing, Stop);
-                }
-            }
-
-            await AwaitProgress(plan.Length);
-
-            // Restarts any member that has exited since the last fault.
-            await injector.Strike([], Stop);
+            await testbed.Start(stop);
+            await Check(testbed);
         }
         finally
         {
-            await ending.CancelAsync();
-            await ((Task)working).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            Logs = testbed.Logs;
+        }
+    });
+
+    private async Task Check(Testbed testbed)
+    {
+        await using var workload = new Workload(scenario, testbed, Journal);
+        (testbed.Group as RaftGroup)?.LogIn = workload.Logins.LogInAsRoot;
+        var outages = new OutageRecorder(testbed.Group, Journal);
+        var injector = new FaultInjector(testbed, outages, workload, Journal, scenario.RandomOf(part: 4));
+        var final = new FinalChecks(scenario, testbed, workload, Journal, stop);
+        using var sampling = new CancellationTokenSource();
+        var memory = CheckMemory(testbed.Group, sampling.Token);
+
+        // Each stage needs the one before it, but the calls and streams so far are checked in any case.
+        var hasRecovered = await Report(() => InjectFaults(testbed, workload, injector));
+        await Report(workload.StopCalls);
+        Answer? last = null;
+        var isAtRest = hasRecovered && await Report(async () => last = await final.AwaitRest());
+        await Report(workload.Watchers.Stop);
+        await sampling.CancelAsync();
+        await memory;
+
+        var history = workload.HistoryWith(last?.Pairs ?? []);
+        if (isAtRest)
+        {
+            Journal.Report(HistoryChecker.Violations(history));
+            await Report(() => final.CheckRest(last!.Revision));
         }
 
-        return await working;
-
-        // The cluster must serve requests again after any fault.
-        async Task AwaitProgress(int step)
+        if (!scenario.Has(Feature.LastRelease))
         {
-            var target = Math.Max(workload.Answered + CallsBetween, Operations * (step + 1L) / (plan.Length + 1));
-            await Eventually.Holds(
-                "calls get responses again", () => Task.FromResult(working.IsCompleted || workload.Answered >= target), Extended, Stop);
-            await (working.IsCompleted ? working : Task.CompletedTask);
+            var health = new Health(outages.Outages, scenario.SpareVoters, [.. testbed.ReadReplicas.Select(static one => one.Endpoint)]);
+            Journal.Report(new AvailabilityChecker(history, health, workload.Size.PeakBytes > scenario.QuotaBytes).Violations());
+            Journal.Report(ExpiryChecker.Violations(history, health, restartsLeases: scenario.Engine == Engine.Embedded));
+        }
+
+        Summarize(history, injector, outages);
+    }
+
+    private async Task InjectFaults(Testbed testbed, Workload workload, FaultInjector injector)
+    {
+        await workload.Start(stop);
+        await AwaitWrites();
+        foreach (var step in scenario.Plan)
+        {
+            var missing = step;
+            for (var attempt = 0; attempt < MaxAttempts && missing.Length > 0; attempt++)
+            {
+                missing = await injector.Strike(missing, stop);
+                await AwaitWrites();
+                await RarePaths.Collect(testbed.FullMembers, Reached, stop);
+            }
+        }
+
+        // A member may have exited for a full disk since the last step.
+        await injector.Repair(stop);
+        Journal.Report(injector.Count == 0 ? ["every fault has missed"] : []);
+
+        Task AwaitWrites()
+        {
+            var target = workload.Recorder.AcknowledgedWrites + WritesBetween;
+            return Eventually.Holds(
+                "the cluster accepts writes", () => Task.FromResult(workload.Recorder.AcknowledgedWrites >= target), Bounds.Convergence, stop);
+        }
+    }
+
+    private async Task CheckMemory(MemberGroup group, CancellationToken ending)
+    {
+        var peak = 0L;
+        while (scenario.Has(Feature.SmallHeap) && !ending.IsCancellationRequested)
+        {
+            peak = Math.Max(peak, group.Servers.Max(AnonymousBytes));
+            await Task.Delay(100, ending).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        }
+
+        Journal.Report(peak > Bounds.MemoryBytes ? [$"a member has used {peak >> 20} MiB of memory"] : []);
+
+        static long AnonymousBytes(Server server)
+        {
+            try
+            {
+                return ServerMemory.Anonymous(server);
+            }
+            catch (Exception exception) when (exception is IOException or InvalidOperationException)
+            {
+                // The member is down.
+                return 0;
+            }
+        }
+    }
+
+    private void Summarize(History history, FaultInjector injector, OutageRecorder outages)
+    {
+        Reached.UnionWith(outages.SnapshotLoads > 0 ? [RarePath.SnapshotLoad] : []);
+        Reached.UnionWith(injector.Overlaps > 0 ? [RarePath.OverlappingFaults] : []);
+        outages.Outages.OrderBy(static outage => outage.Start).ToList().ForEach(outage => Journal.Record($"{outage}"));
+        var errors = history.Calls.Select(static call => call.Failure).OfType<Failure>().CountBy(static failure => failure.Kind);
+        Statistics = $"{Journal.Now.TotalSeconds:F0} s, {injector.Count} faults, {history.Calls.Count} calls, {history.Log.Count} events; " +
+            $"errors: {string.Join(", ", errors.Select(static kind => $"{kind.Value} {kind.Key}"))}; reached: {string.Join(", ", Reached.Order())}";
+    }
+
+    // Returns whether the stage has completed.
+    private async Task<bool> Report(Func<Task> stage)
+    {
+        try
+        {
+            await stage();
+            return true;
+        }
+        catch (Exception exception) when (!stop.IsCancellationRequested)
+        {
+            Journal.Report($"at {Journal.Now}: {(exception is TimeoutException ? exception.Message : exception)}");
+            return false;
         }
     }
 }

@@ -1,65 +1,70 @@
 using Granary.Nemesis.Tests.Machines;
+using Granary.Nemesis.Tests.Scenarios;
 
 namespace Granary.Nemesis.Tests;
 
-/// <summary>Owns the members of a scenario, with their clocks and disks.</summary>
-internal sealed class Testbed(Scenario scenario) : IAsyncDisposable
+/// <summary>Owns the members of a scenario, with their machines and disks.</summary>
+internal sealed class Testbed : IAsyncDisposable
 {
-    private const string CheapLogins = "--bcrypt-cost=4";
-
-    // Small enough that the log is truncated constantly, and a wiped member starts from a base snapshot.
-    private const string SnapshotBytes = "--postgres-snapshot-bytes=50000";
-    private const string RaftLogBytes = "--raft-log-bytes=200000";
-
-    private readonly Dictionary<Server, (MachineClock Clock, VolatileDisk Disk)> _machines = [];
-    private readonly DelayLine? _delay = scenario.IsDistant ? new(TimeSpan.FromMilliseconds(5)) : null;
+    private readonly Scenario _scenario;
+    private readonly string _shared = Directory.CreateTempSubdirectory("granary-nemesis-").FullName;
+    private readonly Dictionary<Server, Machine> _machines = [];
+    private readonly Dictionary<Server, VolatileDisk> _disks = [];
+    private readonly Dictionary<Server, string> _clientUrls = [];
+    private readonly DelayLine? _delay;
     private MemberGroup? _group;
+
+    public Testbed(Scenario scenario)
+    {
+        _scenario = scenario;
+        _delay = scenario.Has(Feature.Distance) ? new(TimeSpan.FromMilliseconds(5)) : null;
+        Settings = new MemberSettings(scenario, _shared);
+    }
+
+    public MemberSettings Settings { get; }
 
     public MemberGroup Group => _group ?? throw new InvalidOperationException("The testbed has not started.");
 
-    public Server? Witness => scenario.HasWitness ? Group.Servers[^1] : null;
+    public string Logs => _group?.Logs ?? "";
+
+    public Server? Witness => _scenario.Has(Feature.Witness) ? Group.Servers[_scenario.Voters - 1] : null;
 
     /// <summary>The members that serve clients.</summary>
     public IReadOnlyList<Server> FullMembers => [.. Group.Servers.Where(server => server != Witness)];
 
-    public MachineClock ClockOf(Server server) => _machines[server].Clock;
+    /// <summary>The members that can be the leader.</summary>
+    public IReadOnlyList<Server> FullVoters => [.. Group.Servers.Take(_scenario.FullVoters)];
 
-    public VolatileDisk DiskOf(Server server) => _machines[server].Disk;
+    public IReadOnlyList<Server> ReadReplicas => [.. Group.Servers.Skip(_scenario.Voters)];
+
+    public Machine MachineOf(Server server) => _machines[server];
+
+    public VolatileDisk DiskOf(Server server) => _disks[server];
+
+    public string ClientUrlOf(Server server) => _clientUrls[server];
 
     public async Task Start(CancellationToken cancellationToken)
     {
-        int? diskMebibytes = scenario.HasMachines ? null : 512;
-        if (scenario.Engine == ClusterEngine.Raft)
+        await CreateMembers(cancellationToken);
+        var release = _scenario.Has(Feature.LastRelease) ? await Releases.Program(Releases.Last, cancellationToken) : null;
+        foreach (var (index, server) in Group.Servers.Index())
         {
-            var raft = new RaftGroup(Product.Granary, RaftLogBytes, CheapLogins) { HasWires = true, DiskMebibytes = diskMebibytes };
-            _group = raft;
-            raft.Prepare(scenario.Members).ToList().ForEach(server => raft.PeerWireOf(server).Delay = _delay);
-        }
-        else
-        {
-            var postgres = await PostgresGroup.Start(0, hasWires: true, diskMebibytes, cancellationToken, SnapshotBytes, CheapLogins);
-            _group = postgres;
-            while (postgres.Servers.Count < scenario.Members)
+            _clientUrls[server] = Settings.Apply(server, index);
+            Group.PeerWireOf(server).Delay = _delay;
+            _machines[server] = new Machine(server);
+            await _machines[server].Install(cancellationToken);
+            if (_scenario.Has(Feature.PowerCuts))
             {
-                postgres.PrepareJoiner();
+                _disks[server] = new VolatileDisk(server.Home);
+                await _disks[server].Format();
             }
-        }
 
-        Witness?.Flags.Add("--witness");
-        foreach (var server in Group.Servers)
-        {
             // A founder of a later release could raise the cluster version before an old one has started.
-            server.Program = scenario.IsMixed ? await Releases.Program(Releases.Last, cancellationToken) : null;
-            if (scenario.HasMachines)
-            {
-                var (clock, disk) = _machines[server] = (new MachineClock(server), new VolatileDisk(server.Home));
-                await clock.Install(cancellationToken);
-                await disk.Format();
-            }
+            server.Program = release;
         }
 
         await Group.Mend(cancellationToken);
-        foreach (var server in Group.Servers.Where((_, index) => scenario.IsMixed && index % 2 == 1))
+        foreach (var server in Group.Servers.Skip(1).Where(_ => release is not null))
         {
             await server.Stop(cancellationToken);
             server.Program = null;
@@ -70,11 +75,43 @@ internal sealed class Testbed(Scenario scenario) : IAsyncDisposable
     public async ValueTask DisposeAsync()
     {
         using var delay = _delay;
-        await using var group = _group;
-        foreach (var (clock, disk) in _machines.Values)
+        try
         {
-            clock.Dispose();
-            await disk.DisposeAsync();
+            await using var group = _group;
+            foreach (var disk in _disks.Values)
+            {
+                await disk.DisposeAsync();
+            }
+        }
+        finally
+        {
+            _machines.Values.ToList().ForEach(static machine => machine.Dispose());
+            Directory.Delete(_shared, recursive: true);
+        }
+    }
+
+    private async Task CreateMembers(CancellationToken cancellationToken)
+    {
+        // With less than a gibibyte free, the store collects blob garbage early.
+        int? diskMebibytes = _scenario.Has(Feature.PowerCuts) ? null : _scenario.Has(Feature.SteadyOverwrites) ? 1024 : 512;
+        if (_scenario.Engine == Engine.Postgres)
+        {
+            var postgres = await PostgresGroup.Start(0, hasWires: true, diskMebibytes, cancellationToken, Settings.CommonFlags);
+            _group = postgres;
+            while (postgres.Servers.Count < _scenario.Voters)
+            {
+                postgres.PrepareJoiner();
+            }
+
+            return;
+        }
+
+        var raft = new RaftGroup(Product.Granary, Settings.CommonFlags) { HasWires = true, DiskMebibytes = diskMebibytes };
+        _group = raft;
+        raft.Prepare(_scenario.Voters);
+        for (var i = 0; i < _scenario.ReadReplicas; i++)
+        {
+            raft.PrepareReadReplica();
         }
     }
 }

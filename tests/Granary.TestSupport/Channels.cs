@@ -1,10 +1,11 @@
 using System.Net;
+using System.Security.Cryptography.X509Certificates;
 using Grpc.Core;
 using Grpc.Net.Client;
 
 namespace Granary.TestSupport;
 
-/// <summary>Plain-text HTTP/2 channels that add nothing to a call: no proxy, no retries, no limits of their own.</summary>
+/// <summary>HTTP/2 channels that add nothing to a call: no proxy, no retries, no limits of their own.</summary>
 public static class Channels
 {
     public static GrpcChannel To(string address) => ToAny([address]);
@@ -21,13 +22,29 @@ public static class Channels
     });
 
     /// <summary>A channel without a reconnect backoff, so that a call fails only if the server is down at that time.</summary>
-    public static GrpcChannel WithoutBackoff(string address) => GrpcChannel.ForAddress(address, new GrpcChannelOptions
+    public static GrpcChannel WithoutBackoff(string address, Authority? trusted = null) => GrpcChannel.ForAddress(
+        address,
+        new GrpcChannelOptions
+        {
+            // gRPC leaves the connections of an HttpClient to that client.
+            HttpClient = Http(address, trusted),
+            DisposeHttpClient = true,
+            MaxReceiveMessageSize = null,
+        });
+
+    /// <summary>An HTTP client without a timeout.</summary>
+    /// <param name="trusted">The CA of an https address.</param>
+    public static HttpClient Http(string address, Authority? trusted = null)
     {
-        // gRPC leaves the connections of an HttpClient to that client.
-        HttpClient = new HttpClient(Handler()) { Timeout = Timeout.InfiniteTimeSpan },
-        DisposeHttpClient = true,
-        MaxReceiveMessageSize = null,
-    });
+        var handler = Handler();
+        handler.SslOptions.CertificateChainPolicy = trusted is null ? null : new X509ChainPolicy
+        {
+            TrustMode = X509ChainTrustMode.CustomRootTrust,
+            CustomTrustStore = { X509CertificateLoader.LoadCertificateFromFile(trusted.CertificateFile) },
+            RevocationMode = X509RevocationMode.NoCheck,
+        };
+        return new HttpClient(handler) { BaseAddress = new Uri(address), Timeout = Timeout.InfiniteTimeSpan };
+    }
 
     private static SocketsHttpHandler Handler() => new() { UseProxy = false, EnableMultipleHttp2Connections = true };
 

@@ -54,18 +54,18 @@ public abstract class MemberGroup : IAsyncDisposable
     public SmallDisk DiskOf(Server server) => _disks[IndexOf(server)];
 
     /// <summary>Drops the traffic between a running member and others, in both directions, until <see cref="Heal"/>.</summary>
-    public void Partition(Server server, IEnumerable<Server> others)
+    /// <returns>An action that ends only this partition.</returns>
+    public Action Partition(Server server, IEnumerable<Server> others)
     {
-        var running = others.Where(static other => other.IsRunning).ToList();
-        running.ForEach(other => PeerWireOf(other).Silence(server.ProcessId));
-        if (running is [var one])
+        List<(TcpProxy Wire, int Client)> silenced = [];
+        foreach (var other in others.Where(static other => other.IsRunning))
         {
-            PeerWireOf(server).Silence(one.ProcessId);
+            silenced.Add((PeerWireOf(other), server.ProcessId));
+            silenced.Add((PeerWireOf(server), other.ProcessId));
         }
-        else
-        {
-            PeerWireOf(server).Set(TcpProxy.Wire.Silent);
-        }
+
+        silenced.ForEach(static link => link.Wire.Silence(link.Client));
+        return () => silenced.ForEach(static link => link.Wire.EndSilence(link.Client));
     }
 
     /// <summary>Resets one running member's end of its connections with another, whose end stays open and silent.</summary>

@@ -1,3 +1,4 @@
+using System.Globalization;
 using Granary.Protos;
 using Grpc.Core;
 
@@ -86,18 +87,25 @@ public sealed class RaftGroup(Product product, params string[] flags) : MemberGr
         Metric(server.Address, name, cancellationToken);
 
     /// <inheritdoc cref="Metric(Server, string, CancellationToken)"/>
-    public static async Task<double?> Metric(string address, string name, CancellationToken cancellationToken)
+    public static async Task<double?> Metric(string address, string name, CancellationToken cancellationToken) =>
+        (await Metrics(address, [name], cancellationToken))[0];
+
+    /// <summary>The same for several metrics, with one request.</summary>
+    public static async Task<double?[]> Metrics(string address, string[] names, CancellationToken cancellationToken)
     {
         try
         {
-            var line = (await Http.GetStringAsync($"{address}/metrics", cancellationToken)).Split('\n')
-                .FirstOrDefault(line => line.Split(' ', '{')[0] == name);
-            return line is null ? null : double.Parse(line[(line.LastIndexOf('}') + 1)..].Split(' ')[1], System.Globalization.CultureInfo.InvariantCulture);
+            var lines = (await Http.GetStringAsync($"{address}/metrics", cancellationToken)).Split('\n');
+            return Array.ConvertAll(names, name => ValueOf(Array.Find(lines, line => line.Split(' ', '{')[0] == name)));
         }
-        catch (Exception exception) when (exception is HttpRequestException or OperationCanceledException && !cancellationToken.IsCancellationRequested)
+        catch (Exception exception) when (exception is HttpRequestException or OperationCanceledException
+            && !cancellationToken.IsCancellationRequested)
         {
-            return null;
+            return new double?[names.Length];
         }
+
+        static double? ValueOf(string? line) =>
+            line is null ? null : double.Parse(line[(line.LastIndexOf('}') + 1)..].Split(' ')[1], CultureInfo.InvariantCulture);
     }
 
     public override Task Mend(CancellationToken cancellationToken) => Task.WhenAll(Servers.Where(static server => !server.IsRunning).ToList().Select(async server =>

@@ -17,6 +17,9 @@ public static class ServerMemory
     /// <summary>The current resident bytes.</summary>
     public static long Resident(Server server) => Read(server, "VmRSS");
 
+    /// <summary>The resident bytes that no file backs, which a control group cannot reclaim.</summary>
+    public static long Anonymous(Server server) => Read(server, "RssAnon");
+
     /// <summary>The peak resident bytes since <see cref="ForgetPeak"/>.</summary>
     public static long Peak(Server server) => Read(server, "VmHWM");
 

@@ -10,6 +10,8 @@ public static class Signals
 
     public const int Quit = 3;
 
+    public const int Kill = 9;
+
     public const int Terminate = 15;
 
     /// <summary>SIGCONT on Linux.</summary>
@@ -34,7 +36,7 @@ public static class Signals
     /// <summary>Returns false if the process has exited.</summary>
     public static bool TrySend(int processId, int signal)
     {
-        if (Kill(processId, signal) == 0)
+        if (SendSignal(processId, signal) == 0)
         {
             return true;
         }
@@ -48,5 +50,5 @@ public static class Signals
     }
 
     [DllImport("libc", EntryPoint = "kill", SetLastError = true)]
-    private static extern int Kill(int processId, int signal);
+    private static extern int SendSignal(int processId, int signal);
 }

@@ -1,4 +1,5 @@
 using System.Collections.Concurrent;
+using System.Collections.Immutable;
 using System.Net;
 using System.Net.Sockets;
 
@@ -18,7 +19,7 @@ public sealed class TcpProxy : IAsyncDisposable
     private readonly ConcurrentDictionary<Link, byte> _links = new();
     private readonly Task _accepting;
     private volatile Wire _wire = Wire.Whole;
-    private volatile int _silencedProcess;
+    private ImmutableList<int> _silencedProcesses = [];
     private long _bytesBeforeCut;
     private Func<Task>? _whenCut;
     private Task _afterCut = Task.CompletedTask;
@@ -122,15 +123,22 @@ public sealed class TcpProxy : IAsyncDisposable
         _links.Keys.ToList().ForEach(link => link.LosePackets(fraction));
     }
 
-    /// <summary>Drops all data on the connections of one client process, until <see cref="EndSilence"/>.</summary>
+    /// <summary>Drops all data on the connections of a client process, until each such call has been ended.</summary>
     public void Silence(int processId)
     {
-        _silencedProcess = processId;
+        ImmutableInterlocked.Update(ref _silencedProcesses, processes => processes.Add(processId));
         var (links, ports) = (_links.Keys, ProcessSockets.PortsTo(processId, Port));
-        foreach (var link in links)
+        foreach (var link in links.Where(link => ports.Contains(link.ClientPort)))
         {
-            link.IsSilent = ports.Contains(link.ClientPort);
+            link.Silence(processId);
         }
+    }
+
+    /// <summary>Ends one call of <see cref="Silence"/>, and closes the connections that it affected.</summary>
+    public void EndSilence(int processId)
+    {
+        ImmutableInterlocked.Update(ref _silencedProcesses, processes => processes.Remove(processId));
+        _links.Keys.Where(link => link.SilencedProcess == processId).ToList().ForEach(static link => link.Close());
     }
 
     /// <summary>Drops all data on the connections that are open now, as a firewall does that has lost their state.</summary>
@@ -160,7 +168,7 @@ public sealed class TcpProxy : IAsyncDisposable
             Set(Wire.Whole);
         }
 
-        _silencedProcess = 0;
+        Volatile.Write(ref _silencedProcesses, []);
         _links.Keys.Where(static link => link.IsSilent).ToList().ForEach(static link => link.Close());
     }
 
@@ -209,8 +217,7 @@ public sealed class TcpProxy : IAsyncDisposable
         client.NoDelay = true;
         var link = new Link(client, new TcpClient { NoDelay = true });
         _links.TryAdd(link, 0);
-        link.IsSilent |= _silencedProcess is not 0 and var silenced
-            && ProcessSockets.PortsTo(silenced, Port).Contains(link.ClientPort) && _silencedProcess != 0;
+        SilenceIfRequested(link);
         try
         {
             await link.Server.ConnectAsync(IPAddress.Loopback, Target, _stopping.Token);
@@ -236,6 +243,23 @@ public sealed class TcpProxy : IAsyncDisposable
         {
             link.Close();
             _links.TryRemove(link, out _);
+        }
+    }
+
+    private void SilenceIfRequested(Link link)
+    {
+        var process = Volatile.Read(ref _silencedProcesses).Find(id => ProcessSockets.PortsTo(id, Port).Contains(link.ClientPort));
+        if (process == 0)
+        {
+            return;
+        }
+
+        link.Silence(process);
+
+        // The lookup is slow, so the silence may have ended meanwhile.
+        if (!Volatile.Read(ref _silencedProcesses).Contains(process))
+        {
+            link.Close();
         }
     }
 
@@ -293,6 +317,11 @@ public sealed class TcpProxy : IAsyncDisposable
         public bool IsSilent { get => field || IsHalfOpen; set; }
 
         public bool IsHalfOpen { get; private set; }
+
+        /// <summary>The client's process, if the link is silent because of it; otherwise 0.</summary>
+        public int SilencedProcess { get; private set; }
+
+        public void Silence(int processId) => (SilencedProcess, IsSilent) = (processId, true);
 
         public void HalfOpen(bool resetsClient)
         {

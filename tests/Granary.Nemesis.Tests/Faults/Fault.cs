@@ -12,6 +12,12 @@ internal enum Fault
     /// <summary>SIGTERM for the leader.</summary>
     LeaderStopped,
 
+    /// <summary>SIGTERM for a follower.</summary>
+    FollowerStopped,
+
+    /// <summary>SIGKILL for a follower, which restarts only after the log has been truncated.</summary>
+    FollowerNeedsSnapshot,
+
     /// <summary>SIGSTOP for the leader, then SIGCONT after a delay.</summary>
     LeaderPaused,
 
@@ -54,11 +60,35 @@ internal enum Fault
     /// <summary>SIGKILL for a follower, whose data directory is then deleted.</summary>
     FollowerWiped,
 
-    /// <summary>The leader's disk is full or nearly full for a while.</summary>
+    /// <summary>The leader's disk is full, or has only a part of the reserve, for a while.</summary>
     LeaderDiskFull,
 
-    /// <summary>A follower's disk is full or nearly full for a while.</summary>
+    /// <summary>A follower's disk is full, or has only a part of the reserve, for a while.</summary>
     FollowerDiskFull,
+
+    /// <summary>A member's disk has about as much free space as the reserve for a while.</summary>
+    DiskNearlyFull,
+
+    /// <summary>Each flush of the leader takes up to 850 ms for a while.</summary>
+    LeaderDiskSlow,
+
+    /// <summary>The same for a follower.</summary>
+    FollowerDiskSlow,
+
+    /// <summary>The same for all members.</summary>
+    AllDisksSlow,
+
+    /// <summary>No flush of the leader returns for a while.</summary>
+    LeaderDiskStalled,
+
+    /// <summary>The same for a follower.</summary>
+    FollowerDiskStalled,
+
+    /// <summary>The same for all members.</summary>
+    AllDisksStalled,
+
+    /// <summary>A member rewrites its store.</summary>
+    Defragmented,
 
     /// <summary>Leadership is transferred to a follower.</summary>
     LeadershipMoved,
@@ -93,7 +123,7 @@ internal enum Fault
     /// <summary>A follower's end of its connections with the leader is reset. The leader's end stays open for a while.</summary>
     ConnectionsHalfOpen,
 
-    /// <summary>The leader is paused until after an election without its clocks noticing, and resumes before its network does.</summary>
+    /// <summary>The leader is paused without its clocks noticing, and resumes before its network does.</summary>
     LeaderFrozen,
 
     /// <summary>The same for a follower.</summary>

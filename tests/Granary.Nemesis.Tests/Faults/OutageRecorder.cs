@@ -1,5 +1,4 @@
 using System.Collections.Concurrent;
-using System.Diagnostics;
 using Granary.Nemesis.Tests.Histories;
 
 namespace Granary.Nemesis.Tests.Faults;
@@ -7,14 +6,18 @@ namespace Granary.Nemesis.Tests.Faults;
 /// <summary>Records when members were not healthy, on the clock of the history. It is thread-safe.</summary>
 internal sealed class OutageRecorder
 {
-    private readonly Stopwatch _clock;
+    // A member's log arrives later than the errors of its calls.
+    private static readonly TimeSpan LogDelay = TimeSpan.FromSeconds(1);
+
+    private readonly Journal _journal;
     private readonly bool _isPostgres;
     private readonly ConcurrentQueue<Outage> _ended = new();
     private readonly ConcurrentDictionary<Server, TimeSpan> _downSince = new();
+    private int _snapshotLoads;
 
-    public OutageRecorder(MemberGroup group, Stopwatch clock)
+    public OutageRecorder(MemberGroup group, Journal journal)
     {
-        (_clock, _isPostgres) = (clock, group is PostgresGroup);
+        (_journal, _isPostgres) = (journal, group is PostgresGroup);
         foreach (var server in group.Servers)
         {
             server.OnLogLine = line => OnLogLine(server, line);
@@ -27,17 +30,18 @@ internal sealed class OutageRecorder
     /// <summary>The member that last logged its election. During a fault, neither the members nor the database may respond.</summary>
     public Server? LastElected { get; private set; }
 
-    /// <summary>Writes a fault to the test's output.</summary>
-    public void Strikes(Fault fault, Server victim) =>
-        TestContext.Current.TestOutputHelper!.WriteLine($"{_clock.Elapsed} {fault} at {victim.Endpoint}");
+    public int SnapshotLoads => _snapshotLoads;
 
     /// <summary>Starts an outage that lasts until the member is ready again.</summary>
-    public void GoesDown(Server server) => _downSince.TryAdd(server, _clock.Elapsed);
+    public void GoesDown(Server server) => _downSince.TryAdd(server, _journal.Now);
+
+    /// <summary>Whether a fault has ended the member, or has given it a reason to exit.</summary>
+    public bool IsDown(Server server) => _downSince.ContainsKey(server);
 
     /// <summary>Records an outage of some members for the duration of a fault.</summary>
     public async Task During(OutageKind kind, IEnumerable<Server> servers, Func<Task> fault)
     {
-        var start = _clock.Elapsed;
+        var start = _journal.Now;
         await fault();
         servers.ToList().ForEach(server => End(server, kind, start));
     }
@@ -52,18 +56,19 @@ internal sealed class OutageRecorder
         {
             LastElected = server;
         }
-        else if (Says("Loaded the snapshot"))
+        else if (Says("Loaded the snapshot") || Says("Loaded the base snapshot"))
         {
-            End(server, OutageKind.Snapshot, _clock.Elapsed);
+            Interlocked.Increment(ref _snapshotLoads);
+            End(server, OutageKind.Snapshot, _journal.Now);
         }
-        else if (Says("can no longer use the log") && (Says("is full") || (_isPostgres && Says("the log no longer contains"))))
+        else if ((Says("can no longer use the log") && Says("is full")) || (_isPostgres && Says("which the log no longer contains")))
         {
-            // It exits if its next record was dropped, or if it must lead without disk space. Its log arrives later than its errors.
-            _downSince.TryAdd(server, _clock.Elapsed - TimeSpan.FromSeconds(1));
+            // It exits if it must lead without disk space, and restarts its server if its next record was dropped.
+            _downSince.TryAdd(server, _journal.Now - LogDelay);
         }
 
         bool Says(string words) => line.Contains(words, StringComparison.Ordinal);
     }
 
-    private void End(Server server, OutageKind kind, TimeSpan start) => _ended.Enqueue(new(server.Endpoint, kind, start, _clock.Elapsed));
+    private void End(Server server, OutageKind kind, TimeSpan start) => _ended.Enqueue(new(server.Endpoint, kind, start, _journal.Now));
 }

@@ -1,56 +1,103 @@
+using Grpc.Core;
+
 namespace Granary.Nemesis.Tests.Histories;
 
-/// <summary>Finds the calls that failed although their member was healthy. The loss of a leader alone justifies no error.</summary>
-/// <param name="outages">The outages of all members.</param>
-/// <param name="spareMembers">How many members the cluster can do without.</param>
-internal sealed class AvailabilityChecker(IReadOnlyList<Outage> outages, int spareMembers)
+/// <summary>
+/// Finds the calls and watches that failed or hung although their member was healthy. The loss of a leader alone justifies no error.
+/// </summary>
+/// <param name="hasExceededQuota">Whether the model's data and history were ever larger than the quota.</param>
+internal sealed class AvailabilityChecker(History history, Health health, bool hasExceededQuota = false)
 {
     // A member waits seven seconds for a leader, on timers that are not exact.
     private static readonly TimeSpan RequestTimeout = TimeSpan.FromSeconds(6.9);
 
-    // The time after an outage in which a member must reconnect, find a leader and catch up.
-    private static readonly TimeSpan Recovery = TimeSpan.FromSeconds(5);
+    // A member refuses a call that requires a leader only after three election timeouts without one.
+    private static readonly TimeSpan WithoutLeader = TimeSpan.FromSeconds(2);
 
-    // RocksDB checks for free space every five seconds.
-    private static readonly TimeSpan DiskRecovery = Recovery + TimeSpan.FromSeconds(5);
+    private readonly List<Call> _writes = [.. history.Calls.Where(static call => call is { Operation: Operation.Write, Answer.HasSucceeded: true })];
 
-    public IEnumerable<string> Violations(IEnumerable<Call> calls) => calls
-        .Where(call => call.Failure is { } failure && !IsJustified(call, failure))
-        .OrderBy(static call => call.Start)
-        .Select(static call => $"a call failed at a healthy member: {call.Operation} from {call.Start}: {call.Failure}");
-
-    private bool IsJustified(Call call, Failure failure)
+    public IEnumerable<string> Violations()
     {
-        return failure.Kind switch
-        {
-            FailureKind.Forbidden => false,
-            FailureKind.Expired => true,
-            _ when MemberWas(OutageKind.Down, call.Start, failure.Time) => true,
-            FailureKind.NoSpace => call.Operation is not Operation.Read && WasAnyDiskFull(),
-
-            // A lock also waits for its holder.
-            FailureKind.Timeout when call.Operation is Operation.Lock && failure.Code == Grpc.Core.StatusCode.DeadlineExceeded => true,
-
-            // The member reports a snapshot only after it has failed the writes.
-            FailureKind.Timeout when call.Operation is not Operation.Read
-                && MemberWas(OutageKind.Snapshot, call.Start, failure.Time + Recovery) => true,
-            FailureKind.Timeout when failure.Time - call.Start >= RequestTimeout => WasAnyDiskFull()
-                || MemberWas(OutageKind.CutOff, failure.Time - Recovery, failure.Time)
-                || LackedQuorum(failure.Time - Recovery, failure.Time),
-            _ => false,
-        };
-
-        bool MemberWas(OutageKind kind, TimeSpan start, TimeSpan end) =>
-            outages.Any(outage => outage.Member == failure.Member && outage.Kind == kind && outage.Overlaps(start, end));
-
-        bool WasAnyDiskFull() =>
-            outages.Any(outage => outage.Kind == OutageKind.DiskFull && outage.Overlaps(failure.Time - DiskRecovery, failure.Time));
+        var calls = history.Calls.OrderBy(static call => call.Start).ToList();
+        var failed = calls.Where(call => call.Failure is { } failure && !IsJustified(call, failure))
+            .Select(static call => $"a call failed at a healthy member: {call.Operation} from {call.Start}: {call.Failure}");
+        var late = calls.Where(IsLate)
+            .Select(static call => $"a call took too long: {call.Operation} at {call.Member} from {call.Start} to {call.Finished}");
+        var closed = history.Watchers.Where(watcher => watcher.Failure is { } failure && !IsJustified(watcher, failure))
+            .Select(static watcher => $"a watch closed at a healthy member: {watcher.Name}: {watcher.Failure}");
+        return failed.Concat(late).Concat(closed).Concat(Stalls());
     }
 
-    private bool LackedQuorum(TimeSpan start, TimeSpan end)
+    private bool IsLate(Call call) => call.Finished - call.Start > Bounds.Call
+        && call.Finished - call.Start - health.PausedTime(call.Member, call.Start, call.Finished) > Bounds.Call;
+
+    private bool IsJustified(Call call, Failure failure) => failure.Kind switch
     {
-        var current = outages.Where(outage => outage.Kind != OutageKind.Snapshot && outage.Overlaps(start, end)).ToList();
-        return current.Exists(last =>
-            current.Where(outage => outage.Overlaps(last.Start, last.Start)).DistinctBy(static one => one.Member).Count() > spareMembers);
+        FailureKind.Forbidden => false,
+        FailureKind.Expired => true,
+        _ when health.Was(failure.Member, OutageKind.Down, call.Start, failure.Time) => true,
+        FailureKind.NoLeader => MayHaveLackedLeader(failure),
+        FailureKind.NoSpace => call.Operation is not Operation.Read && (hasExceededQuota || health.WasAnyDiskFull(call.Start, failure.Time)),
+
+        // A lock also waits for its holder.
+        FailureKind.Timeout when call.Operation is Operation.Lock && failure.Code == StatusCode.DeadlineExceeded => true,
+
+        // The member reports a snapshot only after it has failed the writes.
+        FailureKind.Timeout when call.Operation is not Operation.Read
+            && health.Was(failure.Member, OutageKind.Snapshot, call.Start, failure.Time + Health.Recovery) => true,
+        FailureKind.Timeout when failure.Time - call.Start >= RequestTimeout =>
+            health.MayHaveWaited(failure.Member, failure.Time, failure.Time),
+        _ => false,
+    };
+
+    private bool IsJustified(Watcher watcher, Failure failure) => failure.Kind switch
+    {
+        FailureKind.Expired => true,
+
+        // A slow reader notices the end of its stream late.
+        _ when health.Was(failure.Member, OutageKind.Down, watcher.Opened, failure.Time) => true,
+        FailureKind.NoLeader => MayHaveLackedLeader(failure) || (watcher.IsSlow && health.MayHaveWaited(failure.Member, watcher.Opened, failure.Time)),
+
+        // A member that does not know a token asks the leader.
+        FailureKind.Timeout => watcher.Responses.Count == 0 && health.MayHaveWaited(failure.Member, failure.Time, failure.Time),
+        _ => false,
+    };
+
+    // An election can take several rounds, so a member that has really served no write is excused too.
+    private bool MayHaveLackedLeader(Failure failure) => health.MayHaveWaited(failure.Member, failure.Time, failure.Time)
+        || !_writes.Exists(call => call.Member == failure.Member && call.Start > failure.Time - WithoutLeader && call.End < failure.Time);
+
+    private IEnumerable<string> Stalls()
+    {
+        foreach (var watchers in history.Watchers.Where(static watcher => !watcher.IsSlow).GroupBy(static watcher => watcher.Key))
+        {
+            var acknowledged = new HighestUntil(_writes
+                .Where(call => watchers.Key is null || ((Operation.Write)call.Operation).Keys.Contains(watchers.Key))
+                .Select(static call => (call.End, call.Answer!.Revision)));
+            foreach (var watcher in watchers)
+            {
+                if (FirstStall(watcher, acknowledged) is { } time)
+                {
+                    yield return $"a watch stalled at a healthy member: {watcher.Name} lacks revision {acknowledged.At(time - Bounds.Delivery)} at {time}";
+                }
+            }
+        }
+    }
+
+    // Checks just before each response arrives, and before the stream closes.
+    private TimeSpan? FirstStall(Watcher watcher, HighestUntil acknowledged)
+    {
+        foreach (var (index, time) in watcher.Arrivals.Append(watcher.Closed).Index())
+        {
+            var received = index == 0 ? watcher.Start - 1 : watcher.Responses[index - 1][^1].Revision;
+            var due = time - Bounds.Delivery;
+            if (due >= watcher.Opened && acknowledged.At(due) > received && !health.MayHaveWaited(watcher.Member, due, time)
+                && !health.Was(watcher.Member, OutageKind.Down, due, time))
+            {
+                return time;
+            }
+        }
+
+        return null;
     }
 }

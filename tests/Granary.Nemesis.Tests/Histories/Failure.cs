@@ -12,13 +12,22 @@ internal sealed record Failure(string Member, TimeSpan Time, StatusCode Code, st
     public FailureKind Kind => (Code, Text) switch
     {
         (StatusCode.DeadlineExceeded, _) or (_, "etcdserver: request timed out") => FailureKind.Timeout,
-        (StatusCode.Unauthenticated, _) or (_, "etcdserver: invalid auth token") => FailureKind.Expired,
-        (_, "etcdserver: requested lease not found" or "mutex: session is expired") => FailureKind.Expired,
+        _ when IsOfLease || IsOfToken(new Status(Code, Text)) => FailureKind.Expired,
+        (_, "etcdserver: no leader") => FailureKind.NoLeader,
         (_, "etcdserver: mvcc: database space exceeded") => FailureKind.NoSpace,
-        (StatusCode.FailedPrecondition, _) or (_, "etcdserver: leader changed") => FailureKind.Forbidden,
+        (StatusCode.FailedPrecondition or StatusCode.OutOfRange or StatusCode.PermissionDenied, _) => FailureKind.Forbidden,
+        (_, "etcdserver: leader changed") => FailureKind.Forbidden,
         (_, "etcdserver: internal error, see the server's log") => FailureKind.Forbidden,
         _ => FailureKind.Unavailable,
     };
+
+    /// <summary>Whether the call's lease does not exist.</summary>
+    public bool IsOfLease => Text is "etcdserver: requested lease not found" or "mutex: session is expired";
+
+    /// <summary>Whether the client has to log in again.</summary>
+    public static bool IsOfToken(Status status) => status.StatusCode == StatusCode.Unauthenticated
+        || status.Detail.EndsWith("etcdserver: invalid auth token", StringComparison.Ordinal)
+        || status.Detail.EndsWith("etcdserver: revision of auth store is old", StringComparison.Ordinal);
 }
 
 internal enum FailureKind
@@ -33,6 +42,9 @@ internal enum FailureKind
 
     NoSpace,
 
-    /// <summary>An error that no fault justifies. A lease that is granted twice, or a role that is revoked twice, gives one.</summary>
+    /// <summary>The call required a leader.</summary>
+    NoLeader,
+
+    /// <summary>An error that no fault justifies, such as for a lease that is granted twice, or a revision that was reported before.</summary>
     Forbidden,
 }

@@ -5,9 +5,14 @@ namespace Granary.Nemesis.Tests.Histories;
 /// <summary>The clients' calls and observations of one store, from its first revision to its last.</summary>
 /// <param name="Calls">Every call, in any order.</param>
 /// <param name="Log">Every event from the first revision on, as a watcher received them. This defines the order of the writes.</param>
-/// <param name="Watchers">The events seen by the watchers during the run, and by a final watcher of the uncompacted history.</param>
+/// <param name="Watchers">The watch streams of the run, and the final ones that read the retained history.</param>
 /// <param name="Final">The final key-values.</param>
-internal sealed record History(IReadOnlyList<Call> Calls, IReadOnlyList<Change> Log, IReadOnlyList<Watcher> Watchers, IReadOnlyList<Pair> Final);
+internal sealed record History(
+    IReadOnlyList<Call> Calls, IReadOnlyList<Change> Log, IReadOnlyList<Watcher> Watchers, IReadOnlyList<Pair> Final)
+{
+    /// <summary>The history that auto-compaction keeps; null if it is off.</summary>
+    public TimeSpan? Retention { get; init; }
+}
 
 /// <summary>One call. Times are on one monotonic clock.</summary>
 /// <param name="Client">The calling client.</param>
@@ -19,8 +24,14 @@ internal sealed record History(IReadOnlyList<Call> Calls, IReadOnlyList<Change> 
 /// </param>
 internal sealed record Call(int Client, Operation Operation, TimeSpan Start, TimeSpan End, Answer? Answer)
 {
+    /// <summary>The endpoint of the member that was called.</summary>
+    public string Member { get; init; } = "";
+
     /// <summary>Why there is no response.</summary>
     public Failure? Failure { get; init; }
+
+    /// <summary>When the response or the error arrived.</summary>
+    public TimeSpan Finished => Failure?.Time ?? End;
 }
 
 /// <summary>A request to the store.</summary>
@@ -36,20 +47,30 @@ internal abstract record Operation
     /// <param name="User">The calling user; null for root.</param>
     public sealed record Write(IReadOnlyList<string> Keys, string Value, long Lease = 0, long? IfModRevision = null, string? User = null) : Operation
     {
+        /// <summary>Whether the same txn reads the version of the first key, which must never be deleted.</summary>
+        public bool ReadsVersion { get; init; }
+
         public override string ToString() =>
-            $"Write {string.Join(',', Keys)}={Value}{(Lease == 0 ? "" : $" lease {Lease}")}{(IfModRevision is { } revision ? $" if {revision}" : "")}{(User is null ? "" : $" by {User}")}";
+            $"Write {string.Join(',', Keys.Take(2))}{(Keys.Count > 2 ? ",..." : "")}={Value}{(Lease == 0 ? "" : $" lease {Lease}")}" +
+            $"{(IfModRevision is { } revision ? $" if {revision}" : "")}{(User is null ? "" : $" by {User}")}";
     }
 
-    /// <summary>Increments a counter, which is the version of a key without a value, and reads it in the same txn.</summary>
-    public sealed record Increment(string Key) : Operation;
-
-    public sealed record Delete(string Key) : Operation;
+    /// <summary>Deletes a key, or a range. Two ranges are either equal or disjoint.</summary>
+    public sealed record Delete(string Key, string? End = null) : Operation
+    {
+        public bool Covers(string key) =>
+            End is null ? key == Key : string.CompareOrdinal(key, Key) >= 0 && string.CompareOrdinal(key, End) < 0;
+    }
 
     /// <param name="Key">Null reads all.</param>
     /// <param name="IsSerializable">Whether a stale state is acceptable.</param>
     /// <param name="Revision">The revision to read, which the client has seen in a response; null for the latest.</param>
     /// <param name="User">The calling user; null for root.</param>
-    public sealed record Read(string? Key, bool IsSerializable = false, long? Revision = null, string? User = null) : Operation;
+    public sealed record Read(string? Key, bool IsSerializable = false, long? Revision = null, string? User = null) : Operation
+    {
+        /// <summary>The exclusive end of a range; null for one key.</summary>
+        public string? End { get; init; }
+    }
 
     /// <summary>Compacts the history before a revision.</summary>
     public sealed record Compact(long Revision) : Operation;
@@ -66,11 +87,23 @@ internal abstract record Operation
     /// <summary>Grants a lease, or renews it.</summary>
     public sealed record Renew(long Lease, TimeSpan Ttl) : Operation;
 
+    public sealed record Revoke(long Lease) : Operation;
+
     /// <summary>Grants or revokes a user's access to the keys that all users share. A new user has no access.</summary>
     public sealed record Permit(string User, bool IsPermitted) : Operation;
 
     /// <summary>The restricted user on whose behalf the operation reads or writes; null if there is none.</summary>
     public string? RestrictedUser => this switch { Write write => write.User, Read read => read.User, _ => null };
+
+    /// <summary>The lease that the operation needs; 0 if there is none.</summary>
+    public long UsedLease => this switch
+    {
+        Write write => write.Lease,
+        Lock wanted => wanted.Lease,
+        Renew renew => renew.Lease,
+        Revoke revoke => revoke.Lease,
+        _ => 0,
+    };
 }
 
 /// <param name="Revision">The revision in the response header.</param>
@@ -84,8 +117,11 @@ internal sealed record Answer(long Revision, bool HasSucceeded, IReadOnlyList<Pa
     /// <summary>The key-values that a write or a deletion replaced; null if they were not requested.</summary>
     public IReadOnlyList<Pair>? Previous { get; init; }
 
-    /// <summary>The counter after an increment.</summary>
-    public long Count { get; init; }
+    /// <summary>The version of the key after a write that reads it.</summary>
+    public long Version { get; init; }
+
+    /// <summary>The term in the response header; 0 if the protocol has none.</summary>
+    public ulong Term { get; init; }
 
     public override string ToString() => $"{(HasSucceeded ? "yes" : "no")} at {Revision}: {string.Join(", ", Pairs)}";
 }
@@ -98,7 +134,27 @@ internal sealed record Pair(string Key, string Value, long ModRevision);
 /// <param name="Previous">The previous value; null if the key did not exist.</param>
 internal sealed record Change(long Revision, string Key, string? Value, string? Previous);
 
+/// <summary>One watch stream.</summary>
 /// <param name="Name">The name used in messages.</param>
-/// <param name="Start">The revision from which all keys were watched.</param>
+/// <param name="Start">The first revision that it asked for.</param>
 /// <param name="Responses">The events, grouped by response. No response is empty.</param>
-internal sealed record Watcher(string Name, long Start, IReadOnlyList<IReadOnlyList<Change>> Responses);
+internal sealed record Watcher(string Name, long Start, IReadOnlyList<IReadOnlyList<Change>> Responses)
+{
+    /// <summary>The key that it watched, without previous values; null for all keys, with them.</summary>
+    public string? Key { get; init; }
+
+    public string Member { get; init; } = "";
+
+    /// <summary>Whether the client paused between responses.</summary>
+    public bool IsSlow { get; init; }
+
+    public TimeSpan Opened { get; init; }
+
+    public TimeSpan Closed { get; init; }
+
+    /// <summary>When each response arrived.</summary>
+    public IReadOnlyList<TimeSpan> Arrivals { get; init; } = [];
+
+    /// <summary>The error that ended the stream; null if the client or a compaction ended it.</summary>
+    public Failure? Failure { get; init; }
+}

@@ -15,16 +15,15 @@ internal sealed class HistoryChecker
 
     // A lock's waiters and its holder each have a key without a value.
     private readonly HashSet<string> _lockKeys;
-    private readonly ILookup<string, Call> _increments;
 
     private HistoryChecker(History history)
     {
         _history = history;
         _timeline = new Timeline(history.Log);
         _lockKeys = [.. history.Calls.Select(static call => call.Operation).OfType<Operation.Lock>().Select(static wanted => wanted.Key)];
-        _increments = history.Calls.Where(static call => call.Operation is Operation.Increment)
-            .ToLookup(static call => ((Operation.Increment)call.Operation).Key);
     }
+
+    private IEnumerable<Call> Responded => _history.Calls.Where(static call => call.Answer is not null);
 
     /// <summary>Returns a description of every violation; empty if there is none.</summary>
     public static IReadOnlyList<string> Violations(History history)
@@ -32,7 +31,6 @@ internal sealed class HistoryChecker
         var checker = new HistoryChecker(history);
         checker.CheckLog();
         checker.CheckWrites();
-        checker.CheckIncrements();
         checker.CheckPreviousValues();
         checker.CheckDeletions();
         checker.CheckReads();
@@ -40,10 +38,9 @@ internal sealed class HistoryChecker
         checker.CheckLocks();
         checker.CheckUsers();
         checker.CheckRealTime();
-        checker.CheckLeases();
         checker.CheckWatchers();
         checker.CheckFinal();
-        return checker._violations;
+        return [.. checker._violations, .. LeaseChecker.Violations(history)];
     }
 
     private void CheckLog()
@@ -85,6 +82,9 @@ internal sealed class HistoryChecker
             {
                 Require(changes.Count > 0, $"an acknowledged write is lost: {call}");
                 Require(changes.All(change => change.Revision == call.Answer.Revision), $"a write is not at its revision: {call}");
+                Require(
+                    !write.ReadsVersion || call.Answer.Version == _timeline.Version(write.Keys[0], call.Answer.Revision),
+                    $"a write has read a wrong version of its key: {call}");
             }
 
             if (changes.Count > 0)
@@ -99,27 +99,9 @@ internal sealed class HistoryChecker
             }
         }
 
-        foreach (var change in _history.Log.Where(change => !_increments.Contains(change.Key)))
+        foreach (var change in _history.Log)
         {
             Require(change.Value is null || _writes.ContainsKey(change.Value) || (change.Value.Length == 0 && _lockKeys.Contains(change.Key)), $"nobody has written {change}");
-        }
-    }
-
-    /// <summary>Each increment in the log belongs to one call, which returns the number of increments up to it.</summary>
-    private void CheckIncrements()
-    {
-        foreach (var calls in _increments)
-        {
-            var unclaimed = _history.Log.Where(change => change.Key == calls.Key)
-                .Select(static (change, index) => (change.Revision, Count: index + 1L))
-                .ToHashSet();
-            foreach (var call in calls.Where(static call => call.Answer is not null))
-            {
-                Require(unclaimed.Remove((call.Answer!.Revision, call.Answer.Count)), $"an increment is lost or miscounted: {call}");
-            }
-
-            var unknown = calls.Count(static call => call.Answer is null && !IsRejected(call));
-            Require(unclaimed.Count <= unknown, $"{calls.Key} was incremented {unclaimed.Count - unknown} times too often");
         }
     }
 
@@ -136,46 +118,41 @@ internal sealed class HistoryChecker
 
     private void CheckDeletions()
     {
-        HashSet<(string Key, long Revision)> told = [];
-        Dictionary<string, int> unknown = [];
-        foreach (var call in _history.Calls.Where(static call => call.Operation is Operation.Delete))
+        var deletions = _history.Calls.Where(static call => call.Operation is Operation.Delete).ToList();
+        HashSet<long> acknowledged = [];
+        foreach (var call in deletions.Where(static call => call.Answer is not null))
         {
-            var key = ((Operation.Delete)call.Operation).Key;
-            switch (call.Answer)
-            {
-                case null:
-                    unknown[key] = unknown.GetValueOrDefault(key) + 1;
-                    break;
-                case { HasSucceeded: true } done:
-                    Require(
-                        _timeline.At(done.Revision) is [{ Value: null } change] && change.Key == key && told.Add((key, done.Revision)),
-                        $"an acknowledged deletion is lost, or not the only one at its revision: {call}");
-                    break;
-                case { } none:
-                    Require(_timeline.ModRevision(key, none.Revision) == 0, $"a key was not found that was there: {call}");
-                    break;
-            }
+            var (delete, revision) = ((Operation.Delete)call.Operation, call.Answer!.Revision);
+            Require(_timeline.Pairs(revision, delete.Key, delete.End).Count == 0, $"a key remains after its deletion: {call}");
+            Require(
+                !call.Answer.HasSucceeded || (IsEffectOf(delete, revision) && acknowledged.Add(revision)),
+                $"an acknowledged deletion is lost, or not the only one at its revision: {call}");
         }
 
-        foreach (var change in _history.Log.Where(change => change.Value is null && !told.Contains((change.Key, change.Revision))))
+        // A deletion has no value that identifies it. So a failed one can account for one revision: of its own keys, and after its start.
+        var known = new HighestUntil(Responded.Select(static call => (call.End, call.Answer!.Revision)));
+        var failed = deletions.Where(static call => call.Answer is null && !IsRejected(call))
+            .OrderBy(static call => ((Operation.Delete)call.Operation).End is not null).ToList();
+        var unexplained = _history.Log.Where(change => change.Value is null && !acknowledged.Contains(change.Revision))
+            .Where(change => !_lockKeys.Contains(change.Key) && _writes.GetValueOrDefault(change.Previous ?? "")?.Operation.UsedLease is null or 0);
+        foreach (var change in unexplained.DistinctBy(static change => change.Revision))
         {
-            if (LeaseOf(change) == 0 && !_lockKeys.Contains(change.Key))
-            {
-                unknown[change.Key] = unknown.GetValueOrDefault(change.Key) - 1;
-                Require(unknown[change.Key] >= 0, $"nobody has deleted {change}");
-            }
+            var cause = failed.Find(call => known.At(call.Start) < change.Revision && IsEffectOf((Operation.Delete)call.Operation, change.Revision));
+            Require(cause is not null && failed.Remove(cause), $"no call has deleted {change}");
         }
     }
 
+    private bool IsEffectOf(Operation.Delete delete, long revision) =>
+        _timeline.At(revision) is { Count: > 0 } changes && changes.All(change => change.Value is null && delete.Covers(change.Key))
+        && _timeline.Pairs(revision, delete.Key, delete.End).Count == 0;
+
     private void CheckReads()
     {
-        var reads = _history.Calls.Where(static call => call is { Operation: Operation.Read, Answer.HasSucceeded: true })
-            .Select(static call => (Call: call, Read: (Operation.Read)call.Operation))
-            .Select(static one => (one.Call, one.Read, Revision: one.Read.Revision ?? one.Call.Answer!.Revision));
-        foreach (var (call, read, revision) in reads.OrderBy(static read => read.Revision))
+        foreach (var call in _history.Calls.Where(static call => call is { Operation: Operation.Read, Answer.HasSucceeded: true }))
         {
+            var read = (Operation.Read)call.Operation;
             Require(call.Answer!.Revision <= _timeline.Last, $"a revision that never was: {call}");
-            var expected = read.Key is null ? _timeline.Pairs(revision) : _timeline.Pairs(revision, read.Key);
+            var expected = _timeline.Pairs(read.Revision ?? call.Answer.Revision, read.Key, read.End);
             Require(expected.SequenceEqual(call.Answer.Pairs), $"not the state at its revision, which is {string.Join(", ", expected)}: {call}");
         }
     }
@@ -189,7 +166,9 @@ internal sealed class HistoryChecker
         foreach (var call in _history.Calls.Where(static call => call is { Operation: Operation.Read { Revision: not null }, Answer: not null }))
         {
             var revision = ((Operation.Read)call.Operation).Revision!.Value;
-            Require(call.Answer!.HasSucceeded ? revision >= done.At(call.Start) : revision < begun.At(call.End), $"compacted, or not, against what was asked for: {call}");
+            Require(
+                call.Answer!.HasSucceeded ? revision >= done.At(call.Start) : revision < begun.At(call.End) || MayHaveAged(revision + 1, call),
+                $"compacted, or not, against what was asked for: {call}");
         }
 
         foreach (var call in compactions.Where(static call => call.Answer is not null))
@@ -198,9 +177,15 @@ internal sealed class HistoryChecker
             Require(
                 call.Answer!.HasSucceeded
                     ? revision > done.At(call.Start)
-                    : compactions.Any(other => !ReferenceEquals(other, call) && other.Start < call.End && ((Operation.Compact)other.Operation).Revision >= revision),
+                    : MayHaveAged(revision, call) || compactions.Any(other =>
+                        !ReferenceEquals(other, call) && other.Start < call.End && ((Operation.Compact)other.Operation).Revision >= revision),
                 $"compacted twice, or refused as if it were: {call}");
         }
+
+        // Auto-compaction may have reached a revision, unless a later write shows that it did not exist one retention period earlier.
+        bool MayHaveAged(long revision, Call call) => _history.Retention is { } retention && !Responded.Any(
+            other => other is { Operation: Operation.Write, Answer.HasSucceeded: true }
+                && other.Answer.Revision <= revision && other.Start > call.End - retention);
     }
 
     /// <summary>A lock has at most one holder, from the response until the lock is released or its lease may have expired.</summary>
@@ -208,6 +193,8 @@ internal sealed class HistoryChecker
     {
         var unlocked = _history.Calls.Where(static call => call.Operation is Operation.Unlock)
             .ToLookup(static call => ((Operation.Unlock)call.Operation).Held.Key, static call => call.Start);
+        var revoked = _history.Calls.Where(static call => call.Operation is Operation.Revoke)
+            .ToLookup(static call => call.Operation.UsedLease, static call => call.Start);
         var proved = _history.Calls.Where(static call => call is { Operation: Operation.Renew, Answer.HasSucceeded: true })
             .ToLookup(static call => ((Operation.Renew)call.Operation).Lease, static call => (Proved: call.Start, Until: call.Start + ((Operation.Renew)call.Operation).Ttl));
         foreach (var name in _history.Calls.Where(static call => call is { Operation: Operation.Lock, Answer: not null }).GroupBy(static call => ((Operation.Lock)call.Operation).Name))
@@ -218,10 +205,10 @@ internal sealed class HistoryChecker
             {
                 var taken = (Operation.Lock)call.Operation;
                 Require(
-                    _timeline.Pairs(call.Answer!.Revision).Where(pair => pair.Key.StartsWith(taken.Name + "/", StringComparison.Ordinal)).MinBy(static pair => pair.ModRevision)?.Key == taken.Key,
+                    _timeline.Pairs(call.Answer!.Revision, $"{taken.Name}/", $"{taken.Name}0").MinBy(static one => one.ModRevision)?.Key == taken.Key,
                     $"a lock was given to who was not the first: {call}");
                 Require(call.End >= held, $"a lock has two holders: {call}; the other, until {held}: {before}");
-                var end = unlocked[taken.Key].Where(start => start >= call.End).DefaultIfEmpty(TimeSpan.MaxValue).Min();
+                var end = unlocked[taken.Key].Where(start => start >= call.End).Concat(revoked[taken.Lease]).DefaultIfEmpty(TimeSpan.MaxValue).Min();
                 var until = proved[taken.Lease].Select(static renewal => renewal.Until).DefaultIfEmpty(TimeSpan.Zero).Max();
                 (before, held) = (call, end < until ? end : until);
             }
@@ -248,7 +235,7 @@ internal sealed class HistoryChecker
         List<(Call Call, long Revision, bool IsEffective)> placed = [];
         foreach (var call in _history.Calls)
         {
-            var isEffective = call is { Operation: Operation.Write or Operation.Delete or Operation.Increment }
+            var isEffective = call is { Operation: Operation.Write or Operation.Delete }
                 and { Answer: null or { HasSucceeded: true } };
             var revision = call.Answer?.Revision ?? (call.Operation is Operation.Write write ? _timeline.RevisionOf(write.Value) : null);
             var hasNoHeader = call is { Operation: Operation.Read or Operation.Compact or Operation.Write { User: not null }, Answer.HasSucceeded: false };
@@ -274,76 +261,32 @@ internal sealed class HistoryChecker
         }
     }
 
-    private void CheckLeases()
-    {
-        Dictionary<long, long> expiries = [];
-        foreach (var change in _history.Log.Where(static change => change.Value is null))
-        {
-            if (LeaseOf(change) is not 0 and var lease)
-            {
-                expiries.TryAdd(lease, change.Revision);
-            }
-        }
-
-        // For each revision, the earliest time at which it is known to have existed.
-        var seen = _history.Calls.Where(static call => call.Answer is not null)
-            .Select(static call => (call.End, call.Answer!.Revision))
-            .Concat([(End: TimeSpan.MaxValue, Revision: long.MaxValue)])
-            .OrderBy(static seen => seen.Revision).ToArray();
-        for (var i = seen.Length - 2; i >= 0; i--)
-        {
-            seen[i].End = seen[i].End < seen[i + 1].End ? seen[i].End : seen[i + 1].End;
-        }
-
-        var revisions = Array.ConvertAll(seen, static seen => seen.Revision);
-        foreach (var call in _history.Calls.Where(static call => call is { Operation: Operation.Renew, Answer.HasSucceeded: true }))
-        {
-            var renew = (Operation.Renew)call.Operation;
-            if (expiries.TryGetValue(renew.Lease, out var expiry))
-            {
-                var known = seen[FirstAtLeast(revisions, expiry)].End;
-                Require(call.Start <= known, $"a lease was renewed that had ended: {call}");
-                Require(known >= call.Start + renew.Ttl, $"a lease ended at {known}, before its time: {call}");
-            }
-        }
-    }
-
     private void CheckWatchers()
     {
-        foreach (var watcher in _history.Watchers)
+        var compacted = _history.Calls.Select(static call => call.Operation).OfType<Operation.Compact>().Select(static one => one.Revision).ToHashSet();
+        foreach (var watcher in _history.Watchers.Where(static watcher => watcher.Responses.Count > 0))
         {
-            var told = watcher.Responses.SelectMany(static response => response).ToList();
-            var last = told.Count == 0 ? 0 : told[^1].Revision;
-            var expected = _history.Log.Where(change => change.Revision >= watcher.Start && change.Revision <= last).ToList();
-            var place = expected.Zip(told).TakeWhile(static pair => pair.First == pair.Second).Count();
+            var received = watcher.Responses.SelectMany(static response => response).ToList();
+            var expected = (watcher.Key is null ? _history.Log : _timeline.Of(watcher.Key))
+                .Where(change => change.Revision >= watcher.Start && change.Revision <= received[^1].Revision).ToList();
+            var equal = expected.Zip(received).TakeWhile(pair => IsSame(pair.First, pair.Second, watcher)).Count();
             Require(
-                place == expected.Count && place == told.Count,
-                $"{watcher.Name} was told {told.ElementAtOrDefault(place)?.ToString() ?? "nothing"} where the log has {expected.ElementAtOrDefault(place)?.ToString() ?? "nothing"}");
+                equal == expected.Count && equal == received.Count,
+                $"{watcher.Name} received {received.ElementAtOrDefault(equal)} where the log has {expected.ElementAtOrDefault(equal)}");
             foreach (var (first, second) in watcher.Responses.Zip(watcher.Responses.Skip(1)))
             {
-                Require(first[^1].Revision < second[0].Revision, $"{watcher.Name} was told of revision {second[0].Revision} in parts, or again");
+                Require(first[^1].Revision < second[0].Revision, $"{watcher.Name} received revision {second[0].Revision} in parts, or again");
             }
         }
+
+        // An event at the compacted revision has no previous value.
+        bool IsSame(Change logged, Change received, Watcher watcher) => received == logged || (received == logged with { Previous = null }
+            && (watcher.Key is not null || _history.Retention is not null || compacted.Contains(logged.Revision)));
     }
 
     private void CheckFinal() => Require(_timeline.Pairs(long.MaxValue).SequenceEqual(_history.Final), $"the pairs at the end are not what the log comes to");
 
-    /// <summary>The lease of the value that an event deletes, 0 if it has none.</summary>
-    private long LeaseOf(Change deletion) => deletion.Previous is { } value && _writes.TryGetValue(value, out var call) ? ((Operation.Write)call.Operation).Lease : 0;
-
     private static bool IsRejected(Call call) => call.Failure?.Kind is FailureKind.Expired or FailureKind.NoSpace;
-
-    private static int FirstAtLeast(long[] sorted, long value)
-    {
-        var place = Array.BinarySearch(sorted, value);
-        place = place < 0 ? ~place : place;
-        while (place > 0 && sorted[place - 1] == value)
-        {
-            place--;
-        }
-
-        return place;
-    }
 
     private void Require(bool holds, [InterpolatedStringHandlerArgument(nameof(holds))] Violation violation)
     {

@@ -11,8 +11,13 @@ internal enum OutageKind
     /// <summary>From the signal that ended its process until the next one was ready.</summary>
     Down,
 
-    /// <summary>It was paused, or could not reach the leader or the database.</summary>
+    /// <summary>It could not reach the leader or the database, or its disk was too slow.</summary>
     CutOff,
+
+    Paused,
+
+    /// <summary>It may have been cut off from the leader, but its outage does not count toward a lost quorum.</summary>
+    Degraded,
 
     DiskFull,
 

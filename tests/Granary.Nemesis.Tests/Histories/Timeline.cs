@@ -3,18 +3,13 @@ namespace Granary.Nemesis.Tests.Histories;
 /// <summary>The states that a log's events produce, by revision.</summary>
 internal sealed class Timeline
 {
-    private readonly IReadOnlyList<Change> _log;
     private readonly Dictionary<string, List<Change>> _byKey = [];
     private readonly Dictionary<string, List<Change>> _byValue = [];
     private readonly Dictionary<long, List<Change>> _byRevision = [];
-
-    // The key-values after the events replayed so far.
-    private readonly SortedDictionary<string, Pair> _pairs = new(StringComparer.Ordinal);
-    private int _passed;
+    private readonly string[] _keys;
 
     public Timeline(IReadOnlyList<Change> log)
     {
-        _log = log;
         foreach (var change in log)
         {
             Add(_byKey, change.Key, change);
@@ -26,6 +21,8 @@ internal sealed class Timeline
 
             Last = change.Revision;
         }
+
+        _keys = [.. _byKey.Keys.Order(StringComparer.Ordinal)];
     }
 
     /// <summary>The last revision; 1 if nothing was written.</summary>
@@ -34,47 +31,40 @@ internal sealed class Timeline
     /// <summary>The events of a revision.</summary>
     public IReadOnlyList<Change> At(long revision) => _byRevision.GetValueOrDefault(revision) ?? [];
 
+    /// <summary>The events of a key.</summary>
+    public IReadOnlyList<Change> Of(string key) => _byKey.GetValueOrDefault(key) ?? [];
+
     /// <summary>The events that wrote a value.</summary>
     public IReadOnlyList<Change> WritesOf(string value) => _byValue.GetValueOrDefault(value) ?? [];
 
     /// <summary>The mod revision of a key; 0 if the key does not exist.</summary>
-    public long ModRevision(string key, long revision) =>
-        _byKey.TryGetValue(key, out var changes) && Newest(changes, revision) is { Value: not null } change ? change.Revision : 0;
+    public long ModRevision(string key, long revision) => Pairs(revision, key) is [var found] ? found.ModRevision : 0;
 
     /// <summary>The revision at which a value was written; null if it was not.</summary>
     public long? RevisionOf(string value) => _byValue.TryGetValue(value, out var changes) ? changes[0].Revision : null;
 
-    /// <summary>
-    /// All key-values in key order, valid until the next call. Query revisions in ascending order: going back replays the log from the
-    /// start.
-    /// </summary>
-    public IReadOnlyCollection<Pair> Pairs(long revision)
+    /// <summary>The first revision after a given one that deletes a key; the one after the last if there is none.</summary>
+    public long NextDeletion(string key, long revision) =>
+        Of(key).FirstOrDefault(change => change.Revision > revision && change.Value is null)?.Revision ?? Last + 1;
+
+    /// <summary>The version of a key that is never deleted.</summary>
+    public long Version(string key, long revision) => CountUpTo(Of(key), revision);
+
+    /// <summary>The key-values in key order: all if the key is null, those of a range, or that of one key.</summary>
+    public IReadOnlyList<Pair> Pairs(long revision, string? key = null, string? end = null)
     {
-        if (_passed > 0 && _log[_passed - 1].Revision > revision)
+        var keys = key is null ? _keys : end is null ? [key] : _keys[IndexOf(key)..IndexOf(end)];
+        List<Pair> found = [];
+        foreach (var changes in keys.Select(Of))
         {
-            _pairs.Clear();
-            _passed = 0;
-        }
-
-        for (; _passed < _log.Count && _log[_passed].Revision <= revision; _passed++)
-        {
-            var change = _log[_passed];
-            if (change.Value is null)
+            if (CountUpTo(changes, revision) is > 0 and var count && changes[count - 1] is { Value: { } value } newest)
             {
-                _pairs.Remove(change.Key);
-            }
-            else
-            {
-                _pairs[change.Key] = new Pair(change.Key, change.Value, change.Revision);
+                found.Add(new Pair(newest.Key, value, newest.Revision));
             }
         }
 
-        return _pairs.Values;
+        return found;
     }
-
-    /// <summary>The key's key-value, if it exists.</summary>
-    public IReadOnlyCollection<Pair> Pairs(long revision, string key) =>
-        _byKey.TryGetValue(key, out var changes) && Newest(changes, revision) is { Value: { } value } change ? [new Pair(key, value, change.Revision)] : [];
 
     private static void Add<TKey>(IDictionary<TKey, List<Change>> index, TKey key, Change change)
     {
@@ -86,7 +76,7 @@ internal sealed class Timeline
         changes.Add(change);
     }
 
-    private static Change? Newest(List<Change> changes, long revision)
+    private static int CountUpTo(IReadOnlyList<Change> changes, long revision)
     {
         var (low, high) = (0, changes.Count);
         while (low < high)
@@ -95,6 +85,8 @@ internal sealed class Timeline
             (low, high) = changes[middle].Revision <= revision ? (middle + 1, high) : (low, middle);
         }
 
-        return low == 0 ? null : changes[low - 1];
+        return low;
     }
+
+    private int IndexOf(string key) => Array.BinarySearch(_keys, key, StringComparer.Ordinal) is var index && index < 0 ? ~index : index;
 }

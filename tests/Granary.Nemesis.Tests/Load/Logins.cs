@@ -2,7 +2,7 @@ using System.Collections.Concurrent;
 using Grpc.Core;
 using Grpc.Net.Client;
 
-namespace Granary.Nemesis.Tests;
+namespace Granary.Nemesis.Tests.Load;
 
 /// <summary>
 /// The users' tokens, shared by all clients. A restarted server does not know older tokens, so a new one is then requested.
@@ -20,8 +20,11 @@ internal sealed class Logins : IDisposable
     private readonly ConcurrentDictionary<string, Metadata> _headers = new();
     private readonly SemaphoreSlim _turn = new(1);
 
-    /// <summary>The metadata for a user's calls.</summary>
-    public Metadata Of(string user) => _headers[user];
+    /// <summary>The metadata for a user's calls, which is empty while authentication is disabled.</summary>
+    public Metadata Of(string user) => _headers.IsEmpty ? Metadata.Empty : _headers[user];
+
+    /// <summary>Returns metadata for root's calls that a server accepts now.</summary>
+    public async Task<Metadata> LogInAsRoot(Server server) => _headers.IsEmpty ? Metadata.Empty : await LogIn(server.Channel, Root, Generous);
 
     /// <summary>Enables authentication.</summary>
     /// <param name="channel">A channel to a server on which authentication is still disabled.</param>
@@ -58,14 +61,17 @@ internal sealed class Logins : IDisposable
     /// <exception cref="RpcException">No token could be obtained.</exception>
     public async Task Renew(GrpcChannel channel, string user, Metadata? before)
     {
-        await _turn.WaitAsync();
+        // Only one caller logs in, and the others do not queue up for a member that does not respond.
+        if (!await _turn.WaitAsync(Requests.ShortDeadline))
+        {
+            throw new RpcException(new Status(StatusCode.Unauthenticated, "another login is in progress"));
+        }
+
         try
         {
             if (_headers.GetValueOrDefault(user) == before)
             {
-                var login = await new Auth.AuthClient(channel).AuthenticateAsync(
-                    new AuthenticateRequest { Name = user, Password = Password }, deadline: DateTime.UtcNow + Requests.ShortDeadline);
-                _headers[user] = new Metadata { { "token", login.Token } };
+                _headers[user] = await LogIn(channel, user, Requests.ShortDeadline);
             }
         }
         finally
@@ -75,4 +81,11 @@ internal sealed class Logins : IDisposable
     }
 
     public void Dispose() => _turn.Dispose();
+
+    private static async Task<Metadata> LogIn(GrpcChannel channel, string user, TimeSpan timeout)
+    {
+        var login = await new Auth.AuthClient(channel).AuthenticateAsync(
+            new AuthenticateRequest { Name = user, Password = Password }, deadline: DateTime.UtcNow + timeout);
+        return new Metadata { { "token", login.Token } };
+    }
 }

@@ -1,4 +1,4 @@
-// The preloaded library of MachineClock. It adds offsets from a shared file to the clocks of a process.
+// The preloaded library of Machine. It shifts the clocks of a process and delays its flushes, as a shared file says.
 #define _GNU_SOURCE
 #include <dlfcn.h>
 #include <fcntl.h>
@@ -13,11 +13,11 @@
 #define BILLION 1000000000
 #define REAL(name) static typeof(name) *real; if (!real) real = find(#name)
 
-// The offsets are in nanoseconds.
-static volatile struct { int64_t wall, elapsed, has_read_boot_time; } unmapped, *shared = &unmapped;
+// The offsets and the delay are in nanoseconds.
+static volatile struct { int64_t wall, elapsed, has_read_boot_time, flush_delay; } unmapped, *shared = &unmapped;
 
 __attribute__((constructor)) static void map(void) {
-    int file = open(getenv("MACHINE_CLOCK"), O_RDWR);
+    int file = open(getenv("MACHINE_SETTINGS"), O_RDWR);
     shared = mmap(NULL, sizeof *shared, PROT_READ | PROT_WRITE, MAP_SHARED, file, 0);
     if (shared == MAP_FAILED) abort();
     close(file);
@@ -71,4 +71,21 @@ int pthread_cond_clockwait(pthread_cond_t *condition, pthread_mutex_t *mutex, cl
     REAL(pthread_cond_clockwait);
     struct timespec deadline = shifted(until, -offset_of(clock));
     return real(condition, mutex, clock, &deadline);
+}
+
+static void delay_flush(void) {
+    const struct timespec step = {0, BILLION / 100};
+    for (int64_t waited = 0; waited < shared->flush_delay; waited += step.tv_nsec) nanosleep(&step, NULL);
+}
+
+int fsync(int file) {
+    REAL(fsync);
+    delay_flush();
+    return real(file);
+}
+
+int fdatasync(int file) {
+    REAL(fdatasync);
+    delay_flush();
+    return real(file);
 }

@@ -1,0 +1,28 @@
+using System.Collections.Concurrent;
+using System.Diagnostics;
+
+namespace Granary.Nemesis.Tests;
+
+/// <summary>The clock of one run, what the nemesis did, and the violations found. It is thread-safe.</summary>
+internal sealed class Journal
+{
+    private readonly Stopwatch _clock = Stopwatch.StartNew();
+    private readonly ConcurrentQueue<string> _entries = new([$"times count from {DateTime.UtcNow:O}"]);
+    private readonly ConcurrentQueue<string> _violations = new();
+
+    public TimeSpan Now => _clock.Elapsed;
+
+    public IReadOnlyCollection<string> Entries => _entries;
+
+    public IReadOnlyCollection<string> Violations => _violations;
+
+    public void Record(string entry) => _entries.Enqueue($"{Now} {entry}");
+
+    public void Report(params IEnumerable<string> violations)
+    {
+        foreach (var violation in violations)
+        {
+            _violations.Enqueue(violation);
+        }
+    }
+}

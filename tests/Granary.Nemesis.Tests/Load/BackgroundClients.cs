@@ -1,0 +1,124 @@
+using Granary.Nemesis.Tests.Histories;
+using Granary.Nemesis.Tests.Scenarios;
+
+namespace Granary.Nemesis.Tests.Load;
+
+/// <summary>The clients that each repeat one job, on keys of their own, at one member after the other.</summary>
+internal sealed class BackgroundClients(Scenario scenario, CallRecorder recorder, EventLog log, SizeModel size)
+{
+    private const int MaxKeysPerTxn = 125;
+    private const int OverwrittenBytesPerTxn = 1_000_000;
+
+    // More than the 2048 keys from which a deletion takes the bulk path.
+    private const int BulkKeys = 2500;
+
+    // Each write of the largest size costs hundreds of megabytes of responses.
+    private const int LargePopularValues = 3;
+
+    private static readonly Caller Caller = new(-2);
+
+    private int OverwrittenValueBytes => Math.Max(scenario.MaxValueBytes, 16_000);
+
+    private int OverwrittenKeys => (int)(scenario.OverwrittenBytes / SizeModel.BytesOf("data-00000", Payload.Name(0, 0, OverwrittenValueBytes)));
+
+    /// <summary>Writes the values that are later overwritten.</summary>
+    public async Task Fill(CancellationToken cancellationToken)
+    {
+        foreach (var numbers in Enumerable.Range(0, OverwrittenKeys).Chunk(OverwrittenBytesPerTxn / OverwrittenValueBytes))
+        {
+            await Eventually.Holds("the store is filled", async () => await Overwrite(numbers, 0) is not null, Generous, cancellationToken);
+        }
+    }
+
+    public Task Run(CancellationToken ending)
+    {
+        List<Task> clients = [Repeat(0.2, (_, member) => Compact(member)), Repeat(1.5, (round, member) => AbandonLease(round, member))];
+        clients.AddRange(scenario.Has(Feature.SteadyOverwrites) ? [Repeat(0.2, OverwriteSome)] : []);
+        clients.AddRange(scenario.Has(Feature.BulkDeletions) ? [Repeat(4, DeleteInBulk)] : []);
+        clients.AddRange(scenario.Has(Feature.ManyWatchers) ? [Repeat(2, WritePopularKey)] : []);
+        return Task.WhenAll(clients);
+
+        // A round that waits at a member with a fault delays only the later rounds at that member.
+        async Task Repeat(double seconds, Func<int, int, Task> job)
+        {
+            var running = Enumerable.Repeat(Task.CompletedTask, recorder.Members.Count).ToArray();
+            for (var round = 0; !ending.IsCancellationRequested; round++)
+            {
+                var member = round % running.Length;
+                if (running[member].IsCompleted)
+                {
+                    await running[member];
+                    running[member] = job(round, member);
+                }
+
+                await Task.Delay(TimeSpan.FromSeconds(seconds), ending).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            }
+
+            await Task.WhenAll(running);
+        }
+    }
+
+    /// <summary>Writes several times as much as a short log holds, unless the cluster stops responding.</summary>
+    public async Task OutrunShortLog(int member)
+    {
+        for (var i = 0; i < 12; i++)
+        {
+            var write = recorder.Do(Caller, new Operation.Write(["filler"], recorder.NewValue(Caller, 64_000)), member);
+            if (await write is null)
+            {
+                return;
+            }
+        }
+    }
+
+    private Task Compact(int member) =>
+        size.HistoryBytes > scenario.HistoryBytes / 2 ? recorder.Do(Caller, new Operation.Compact(log.LastRevision), member) : Task.CompletedTask;
+
+    private async Task AbandonLease(int round, int member)
+    {
+        var lease = (2L * round) + 1;
+        if (await recorder.Do(Caller, new Operation.Renew(lease, MixedClient.Ttl), member) is not null)
+        {
+            await recorder.Do(Caller, new Operation.Write([$"abandoned-{round}"], recorder.NewValue(Caller, 10), lease), member);
+        }
+    }
+
+    private Task OverwriteSome(int round, int member)
+    {
+        var numbers = Enumerable.Range(0, OverwrittenKeys).ToArray();
+        scenario.RandomOf(part: 1000 + round).Shuffle(numbers);
+        return Overwrite([.. numbers[..(OverwrittenBytesPerTxn / OverwrittenValueBytes)].Order()], member);
+    }
+
+    private Task<Answer?> Overwrite(int[] numbers, int member) => recorder.Do(
+        Caller,
+        new Operation.Write([.. numbers.Select(static number => $"data-{number:D5}")], recorder.NewValue(Caller, OverwrittenValueBytes)),
+        member);
+
+    // With revocations, every second round deletes its keys through their lease.
+    private async Task DeleteInBulk(int round, int member)
+    {
+        var lease = scenario.Has(Feature.Revocations) && round % 2 == 1 ? 2L * round : 0;
+        var prefix = lease == 0 ? "bulk-" : $"batch-{round}-";
+        if (lease != 0 && await recorder.Do(Caller, new Operation.Renew(lease, MixedClient.Ttl), member) is null)
+        {
+            return;
+        }
+
+        foreach (var keys in Enumerable.Range(0, BulkKeys).Select(number => $"{prefix}{number:D4}").Chunk(MaxKeysPerTxn))
+        {
+            if (await recorder.Do(Caller, new Operation.Write(keys, recorder.NewValue(Caller, 10), lease), member) is null)
+            {
+                break;
+            }
+        }
+
+        await recorder.Do(Caller, lease == 0 ? new Operation.Delete(prefix, End: "bulk.") : new Operation.Revoke(lease), member);
+    }
+
+    private Task WritePopularKey(int round, int member)
+    {
+        var bytes = round % 3 == 1 && round < 3 * LargePopularValues ? scenario.MaxValueBytes : 100;
+        return recorder.Do(Caller, new Operation.Write([WatchClients.PopularKey], recorder.NewValue(Caller, bytes)), member);
+    }
+}

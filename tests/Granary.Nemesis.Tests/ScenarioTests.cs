@@ -1,0 +1,34 @@
+using Granary.Nemesis.Tests.Faults;
+using Granary.Nemesis.Tests.Load;
+using Granary.Nemesis.Tests.Scenarios;
+
+namespace Granary.Nemesis.Tests;
+
+/// <summary>What the seeds draw.</summary>
+public sealed class ScenarioTests
+{
+    [Fact]
+    public void A_seed_determines_its_scenario()
+    {
+        Assert.Equal($"{Swarm.Draw(5)}", $"{Swarm.Draw(5)}");
+        Assert.NotEqual(Swarm.Draw(5).Features, Swarm.Draw(6).Features);
+    }
+
+    [Fact]
+    public void A_thousand_seeds_draw_every_fault_and_every_feature()
+    {
+        var scenarios = Enumerable.Range(0, 1000).Select(Swarm.Draw).ToList();
+        Assert.All(Enum.GetValues<Fault>(), fault => Assert.Contains(scenarios, scenario => scenario.Has(fault)));
+        Assert.All(Enum.GetValues<Feature>(), feature => Assert.Contains(scenarios, scenario => scenario.Has(feature)));
+    }
+
+    [Fact]
+    public void A_value_decodes_to_its_name_only_if_every_byte_is_intact()
+    {
+        var name = Payload.Name(client: 1, number: 2, bytes: 1000);
+        var value = Payload.Encode("key", name).ToByteArray();
+        Assert.Equal((1000, name), (value.Length, Payload.Decode("key", value)));
+        Assert.NotEqual(name, Payload.Decode("other", value));
+        Assert.NotEqual(name, Payload.Decode("key", value.AsSpan(..^1)));
+    }
+}

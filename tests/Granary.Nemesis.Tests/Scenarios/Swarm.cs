@@ -1,0 +1,96 @@
+using System.Security.Cryptography;
+using Granary.Nemesis.Tests.Faults;
+using static Granary.Nemesis.Tests.Scenarios.Feature;
+
+namespace Granary.Nemesis.Tests.Scenarios;
+
+/// <summary>Draws a whole scenario from a seed.</summary>
+/// <remarks>
+/// This is swarm testing. A run with every feature and every fault would spend little time on any one combination, and some suppress
+/// others: a kill ends a half-open connection, and restarts every lease. So each run gets a small random subset, and repeats its faults.
+/// </remarks>
+internal static class Swarm
+{
+    private static readonly TimeSpan PlanDuration = TimeSpan.FromSeconds(20);
+
+    // The usual time for repairing the cluster after a step.
+    private static readonly TimeSpan RepairDuration = TimeSpan.FromSeconds(2);
+
+    public static Scenario Draw(int seed)
+    {
+        var random = RandomOf(seed, part: 0);
+        var engine = Pick(random, Engine.Embedded, Engine.Postgres, Engine.Postgres, Engine.Raft, Engine.Raft, Engine.Raft, Engine.Raft);
+        var scenario = new Scenario(seed, engine, Voters: engine == Engine.Embedded ? 1 : Pick(random, 1, 3, 3, 3, 3, 5))
+        {
+            ReadReplicas = engine == Engine.Raft ? Pick(random, 0, 0, 0, 1, 1, 2) : 0,
+            MaxValueBytes = Pick(random, 100, 4_000, 100_000, 1_000_000, 1_000_000),
+        };
+        var features = new HashSet<Feature>();
+        scenario = scenario with { Features = features };
+        foreach (var feature in Enum.GetValues<Feature>())
+        {
+            if (random.NextDouble() < ProbabilityOf(feature) && IsPossible(feature, scenario))
+            {
+                features.Add(feature);
+            }
+        }
+
+        return scenario with { Plan = DrawPlan(scenario, random) };
+    }
+
+    /// <summary>The seed is hashed, because the first values of <see cref="Random"/> are linear in it.</summary>
+    public static Random RandomOf(int seed, int part) =>
+        new(BitConverter.ToInt32(SHA256.HashData([.. BitConverter.GetBytes(seed), .. BitConverter.GetBytes(part)])));
+
+    // The features that take much CPU time, or that weaken the checks, are rarer.
+    private static double ProbabilityOf(Feature feature) => feature switch
+    {
+        LastRelease => 0.1,
+        Distance or BusyClients or BulkDeletions or AutoCompaction => 0.2,
+        Witness or PowerCuts or SteadyOverwrites or ManyWatchers or Tls or Backup or RangeChurn or LeaseReads or JsonWebTokens => 0.3,
+        _ => 0.5,
+    };
+
+    // A feature depends only on those before it in the enum.
+    private static bool IsPossible(Feature feature, Scenario scenario) => feature switch
+    {
+        Witness => scenario is { Engine: Engine.Raft, Voters: > 1 },
+        LastRelease => scenario.Voters == 3,
+        Distance => scenario is { Engine: Engine.Raft, Voters: > 1 },
+        ShortLog or LeaseReads => scenario.Engine != Engine.Embedded,
+        JsonWebTokens => scenario.Has(Users),
+
+        // The last release stops serving under these, which would leave nothing to check.
+        TightQuota or SmallHeap => !scenario.Has(LastRelease),
+        UnequalSettings => !scenario.Has(LastRelease) && scenario.Voters + scenario.ReadReplicas > 1,
+        _ => true,
+    };
+
+    private static List<PlannedFault[]> DrawPlan(Scenario scenario, Random random)
+    {
+        var possible = Enum.GetValues<Fault>().Where(fault => FaultRules.IsPossible(fault, scenario)).ToArray();
+        random.Shuffle(possible);
+        var enabled = possible[..random.Next(1, 6)];
+        var longest = TimeSpan.FromSeconds(Pick(random, 1, 4, 4, 12, 30));
+        var overlap = Math.Min(Pick(random, 1, 1, 2, 3), scenario.Voters + scenario.ReadReplicas);
+
+        List<PlannedFault[]> plan = [];
+        for (var time = TimeSpan.Zero; time < PlanDuration; time += plan[^1].Max(static fault => fault.Duration) + RepairDuration)
+        {
+            var first = enabled[plan.Count % enabled.Length];
+            var companions = FaultRules.IsExclusive(first) ? [] : Array.FindAll(enabled, static fault => !FaultRules.IsExclusive(fault));
+            Fault[] faults = companions.Length == 0 ? [first] : [first, .. random.GetItems(companions, overlap - 1)];
+            plan.Add(Array.ConvertAll(faults, fault => new PlannedFault(fault, DrawDuration(fault))));
+        }
+
+        return plan;
+
+        // A third of the faults end before an election timeout.
+        TimeSpan DrawDuration(Fault fault) =>
+            FaultRules.IsInstant(fault) ? TimeSpan.Zero
+            : random.Next(3) == 0 ? TimeSpan.FromMilliseconds(random.Next(800))
+            : longest * (0.6 + (0.4 * random.NextDouble()));
+    }
+
+    private static T Pick<T>(Random random, params T[] values) => values[random.Next(values.Length)];
+}

@@ -1,0 +1,87 @@
+using System.Collections.Concurrent;
+using System.Globalization;
+using System.Text.RegularExpressions;
+using Granary.Nemesis.Tests.Scenarios;
+
+namespace Granary.Nemesis.Tests;
+
+/// <summary>The guarantees hold in the scenarios that seeds draw.</summary>
+public sealed class SwarmTests
+{
+    /// <summary><see cref="ScenarioTests"/> states what these cover together.</summary>
+    internal static readonly int[] FixedSeeds = [1, 2, 3, 4];
+
+    private const string SeedVariable = "GRANARY_NEMESIS_SEED";
+    private const int ShownViolations = 12;
+    private const int ShownCharacters = 400;
+
+    private readonly ConcurrentDictionary<RarePath, int> _reached = new();
+    private readonly ConcurrentQueue<string> _failures = new();
+    private readonly ITestOutputHelper _output = TestContext.Current.TestOutputHelper!;
+
+    private static CancellationToken Stop => TestContext.Current.CancellationToken;
+
+    [Fact]
+    [Trait(Tier.Name, Tier.Native)]
+    public async Task The_guarantees_hold_in_fixed_scenarios()
+    {
+        var seeds = Environment.GetEnvironmentVariable(SeedVariable) is { Length: > 0 } given
+            ? given.Split(',').Select(static seed => int.Parse(seed, CultureInfo.InvariantCulture))
+            : FixedSeeds;
+        await RunAll(seeds.Select(Swarm.Draw));
+        Assert.True(_failures.IsEmpty, string.Join('\n', _failures));
+    }
+
+    [Fact]
+    [Trait(Tier.Name, Tier.Full)]
+    public async Task The_guarantees_hold_in_new_scenarios_that_reach_the_rare_paths()
+    {
+        var pattern = Environment.GetEnvironmentVariable("GRANARY_NEMESIS_MATCH") ?? "";
+        var count = Tier.Count(quick: 16, full: 16, "GRANARY_NEMESIS_SCENARIOS");
+        var scenarios = Enumerable.Range(Seeds.Next(), 1_000_000).Select(Swarm.Draw).Where(one => Regex.IsMatch($"{one}", pattern));
+        await RunAll(scenarios.Take(count));
+        Assert.True(_failures.IsEmpty, string.Join('\n', _failures));
+
+        // A selection may rule a path out. Otherwise the run continues with the scenarios that are likely to reach the missing ones.
+        if (pattern.Length == 0)
+        {
+            await RunAll(scenarios.Skip(count).Where(one => Missing().Any(path => RarePaths.IsLikely(path, one))).Take(10).TakeWhile(_ => Missing().Any()));
+            _output.WriteLine($"scenarios that reached each path: {string.Join(", ", _reached)}");
+            Assert.True(_failures.IsEmpty, string.Join('\n', _failures));
+            Assert.Empty(Missing());
+        }
+
+        IEnumerable<RarePath> Missing() => Enum.GetValues<RarePath>().Except(_reached.Keys);
+    }
+
+    private Task RunAll(IEnumerable<Scenario> scenarios)
+    {
+        var jobs = Tier.Count(quick: 2, full: 2, "GRANARY_NEMESIS_JOBS");
+        return Parallel.ForEachAsync(scenarios, new ParallelOptions { MaxDegreeOfParallelism = jobs, CancellationToken = Stop }, Run);
+    }
+
+    private async ValueTask Run(Scenario scenario, CancellationToken cancellationToken)
+    {
+        _output.WriteLine($"{scenario}");
+        var run = new NemesisRun(scenario, cancellationToken);
+        await run.Run();
+        var violations = run.Journal.Violations;
+        _output.WriteLine($"seed {scenario.Seed}: {violations.Count} violations; {run.Statistics}");
+        run.Reached.ToList().ForEach(path => _reached.AddOrUpdate(path, 1, static (_, count) => count + 1));
+        if (violations.Count == 0)
+        {
+            return;
+        }
+
+        var report = Path.Combine(Directory.CreateDirectory(Path.Combine(Repository.Root, "artifacts", "nemesis")).FullName, $"{scenario.Seed}.log");
+        await File.WriteAllLinesAsync(report, [$"{scenario}", .. run.Journal.Entries, .. violations, run.Logs], cancellationToken);
+        string[] lines =
+        [
+            $"{scenario}",
+            .. violations.Take(ShownViolations).Select(static one => one[..Math.Min(one.Length, ShownCharacters)]),
+            $"{violations.Count} violations; {report} has all, and the members' logs.",
+            $"To repeat the scenario: {SeedVariable}={scenario.Seed} tests/run --native --only Nemesis",
+        ];
+        _failures.Enqueue(string.Join("\n  ", lines));
+    }
+}
