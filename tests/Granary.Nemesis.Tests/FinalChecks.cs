@@ -99,7 +99,7 @@ internal sealed class FinalChecks(Scenario scenario, Testbed testbed, Workload w
         Tool? run = null;
         await Await(
             "the backup has the last revision",
-            async () => (run = await Tool.Granary(stop, [.. command, "--auth-disabled", $"--name={Server.Name}"])).ExitCode == 0,
+            async () => (run = await Tool.Granary(stop, [.. command, "--auth-disabled"])).ExitCode == 0,
             () => run!.All);
         await restored.StartAgain(stop);
 

@@ -8,7 +8,7 @@ namespace Granary.Nemesis.Tests;
 /// <summary>Runs one scenario: it injects the faults into a cluster under load, and checks that every guarantee holds.</summary>
 internal sealed class NemesisRun(Scenario scenario, CancellationToken stop)
 {
-    // A fault can miss: its process may have exited, or leadership may have changed, just before it.
+    // All faults of a step can miss: a process may have exited, or leadership may have changed, just before them.
     private const int MaxAttempts = 3;
 
     // The number of writes that must be acknowledged between two steps.
@@ -81,10 +81,10 @@ internal sealed class NemesisRun(Scenario scenario, CancellationToken stop)
         await AwaitWrites();
         foreach (var step in scenario.Plan)
         {
-            var missing = step;
-            for (var attempt = 0; attempt < MaxAttempts && missing.Length > 0; attempt++)
+            var before = injector.Count;
+            for (var attempt = 0; attempt < MaxAttempts && injector.Count == before; attempt++)
             {
-                missing = await injector.Strike(missing, stop);
+                await injector.Strike(step, stop);
                 await AwaitWrites();
                 await RarePaths.Collect(testbed.FullMembers, Reached, stop);
             }

@@ -24,21 +24,20 @@ internal sealed class FaultInjector(Testbed testbed, OutageRecorder outages, Wor
     private MemberGroup Group => testbed.Group;
 
     /// <summary>Injects faults in quick succession, each at another member, and returns when all members run again.</summary>
-    /// <returns>The faults that missed: they found no victim, or the cluster refused the request.</returns>
-    public async Task<PlannedFault[]> Strike(PlannedFault[] faults, CancellationToken cancellationToken)
+    /// <remarks>A fault misses, and is not counted, if it finds no victim or the cluster refuses its request.</remarks>
+    public async Task Strike(PlannedFault[] faults, CancellationToken cancellationToken)
     {
         await Repair(cancellationToken);
         var leader = await Group.AwaitLeader(Bounds.Convergence, cancellationToken);
-        var struck = await Task.WhenAll(faults.Select((fault, index) => _turns.StartNew(() => Start(fault, index)).Unwrap()));
+        await Task.WhenAll(faults.Select((fault, index) => _turns.StartNew(() => Start(fault, index)).Unwrap()));
         await Repair(cancellationToken);
-        return [.. faults.Where((_, index) => !struck[index])];
 
-        async Task<bool> Start(PlannedFault planned, int index)
+        async Task Start(PlannedFault planned, int index)
         {
             await Task.Delay(random.Next(index * 300), cancellationToken);
             if (VictimOf(planned.Fault, index == 0 ? leader : outages.LastElected ?? leader) is not { } victim)
             {
-                return false;
+                return;
             }
 
             var overlaps = _victims.Count > 0 || Group.Servers.Any(static server => !server.IsRunning);
@@ -48,7 +47,6 @@ internal sealed class FaultInjector(Testbed testbed, OutageRecorder outages, Wor
             _victims.Remove(victim);
             Count += hasStruck ? 1 : 0;
             Overlaps += hasStruck && overlaps ? 1 : 0;
-            return hasStruck;
         }
     }
 

@@ -8,7 +8,7 @@ namespace Granary.Nemesis.Tests.Load;
 internal sealed class CallRecorder(IReadOnlyList<MemberConnection> members, Requests requests, SizeModel size, Journal journal)
 {
     /// <summary>The pause after a failure.</summary>
-    public static readonly TimeSpan RetryPause = TimeSpan.FromMilliseconds(50);
+    public static readonly TimeSpan RetryPause = TimeSpan.FromMilliseconds(150);
 
     // After this time a client leaves its call running and moves on. Otherwise all clients would soon wait at a member that is cut off.
     public static readonly TimeSpan SlowCall = TimeSpan.FromMilliseconds(300);
