@@ -68,10 +68,11 @@ internal static class Swarm
 
     private static List<PlannedFault[]> DrawPlan(Scenario scenario, Random random)
     {
-        var possible = Enum.GetValues<Fault>().Where(fault => FaultRules.IsPossible(fault, scenario)).ToArray();
-        random.Shuffle(possible);
-        var enabled = possible[..random.Next(1, 6)];
-        var longest = TimeSpan.FromSeconds(Pick(random, 1, 4, 4, 12, 30));
+        var lots = Enum.GetValues<Fault>().Where(fault => FaultRules.IsPossible(fault, scenario))
+            .SelectMany(static fault => Enumerable.Repeat(fault, WeightOf(fault))).ToArray();
+        random.Shuffle(lots);
+        var enabled = lots.Distinct().Take(random.Next(1, 6)).ToArray();
+        var longest = Pick(random, 1, 1, 4, 4, 4, 12, 30);
         var overlap = Math.Min(Pick(random, 1, 1, 2, 3), scenario.Voters + scenario.ReadReplicas);
 
         List<PlannedFault[]> plan = [];
@@ -85,12 +86,27 @@ internal static class Swarm
 
         return plan;
 
-        // A third of the faults end before an election timeout.
-        TimeSpan DrawDuration(Fault fault) =>
-            FaultRules.IsInstant(fault) ? TimeSpan.Zero
-            : random.Next(3) == 0 ? TimeSpan.FromMilliseconds(random.Next(800))
-            : longest * (0.6 + (0.4 * random.NextDouble()));
+        TimeSpan DrawDuration(Fault fault)
+        {
+            if (FaultRules.IsInstant(fault))
+            {
+                return TimeSpan.Zero;
+            }
+
+            // A fault that leaves the members running shows its effects only after the timeouts. Others often end before an election.
+            var isSilent = fault is Fault.ConnectionsHalfOpen or Fault.AllDisksSlow or Fault.LeaderDiskSlow or Fault.LeaderDiskStalled;
+            var seconds = isSilent ? Pick(random, longest, 12, 30, 30) : Pick(random, 0.8, longest, longest);
+            return TimeSpan.FromSeconds(seconds * (0.7 + (0.3 * random.NextDouble())));
+        }
     }
+
+    // Most kinds of failure have many variants in the enum. These have few, or are the most common in operation.
+    private static int WeightOf(Fault fault) => fault switch
+    {
+        Fault.ConnectionsHalfOpen or Fault.AllDisksSlow or Fault.FollowerNeedsSnapshot => 4,
+        Fault.LeaderKilled or Fault.ConnectionsReset => 3,
+        _ => 1,
+    };
 
     private static T Pick<T>(Random random, params T[] values) => values[random.Next(values.Length)];
 }
