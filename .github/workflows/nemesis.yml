@@ -1,0 +1,42 @@
+# Runs new scenarios of the nemesis every night. A failure names its seed, and the members' logs are uploaded.
+# This workflow has been checked with actionlint, but has not been run.
+name: Nemesis
+
+on:
+  schedule:
+    - cron: '17 2 * * *'
+  workflow_dispatch:
+
+permissions:
+  contents: read
+
+jobs:
+  scenarios:
+    runs-on: ubuntu-24.04
+    container:
+      # The scripts install Debian's packages, and the nemesis mounts file systems.
+      image: node:22-bookworm
+      options: --privileged --init
+    timeout-minutes: 180
+    env:
+      GRANARY_NEMESIS_SCENARIOS: 150
+      GRANARY_PROJECT_TIMEOUT: 150m
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          # Some scenarios build the last release.
+          fetch-depth: 0
+          persist-credentials: false
+      - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
+      - uses: actions/setup-dotnet@v5
+        with:
+          dotnet-version: 10.0.x
+      - uses: mamba-org/setup-micromamba@v3
+        with:
+          init-shell: none
+      - run: tests/run --full --only Nemesis
+      - if: failure()
+        uses: actions/upload-artifact@v6
+        with:
+          name: nemesis-logs
+          path: artifacts/nemesis
