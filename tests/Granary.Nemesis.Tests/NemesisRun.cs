@@ -111,6 +111,7 @@ internal sealed class NemesisRun(Scenario scenario, CancellationToken stop)
             await Task.Delay(100, ending).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
 
+        Journal.Record($"the most anonymous memory of a member with a small heap: {peak >> 20} MiB");
         Journal.Report(peak > Bounds.MemoryBytes ? [$"a member has used {peak >> 20} MiB of memory"] : []);
 
         static long AnonymousBytes(Server server)

@@ -68,13 +68,13 @@ public sealed class SwarmTests
         var violations = run.Journal.Violations;
         _output.WriteLine($"seed {scenario.Seed}: {violations.Count} violations; {run.Statistics}");
         run.Reached.ToList().ForEach(path => _reached.AddOrUpdate(path, 1, static (_, count) => count + 1));
+        var report = Path.Combine(Directory.CreateDirectory(Path.Combine(Repository.Root, "artifacts", "nemesis")).FullName, $"{scenario.Seed}.log");
+        await File.WriteAllLinesAsync(report, [$"{scenario}", .. run.Journal.Entries, .. violations, run.Logs], cancellationToken);
         if (violations.Count == 0)
         {
             return;
         }
 
-        var report = Path.Combine(Directory.CreateDirectory(Path.Combine(Repository.Root, "artifacts", "nemesis")).FullName, $"{scenario.Seed}.log");
-        await File.WriteAllLinesAsync(report, [$"{scenario}", .. run.Journal.Entries, .. violations, run.Logs], cancellationToken);
         string[] lines =
         [
             $"{scenario}",

@@ -59,7 +59,12 @@ internal sealed class FaultInjector(Testbed testbed, OutageRecorder outages, Wor
             outages.GoesDown(server);
         }
 
-        await Group.Mend(cancellationToken);
+        if (Group.Servers.Any(static server => !server.IsRunning))
+        {
+            journal.Record("restarting members");
+            await Group.Mend(cancellationToken);
+            journal.Record("all members are ready");
+        }
     }
 
     // If the leader already has a fault, another one for the leader strikes a possible successor.

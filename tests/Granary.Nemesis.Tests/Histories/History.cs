@@ -1,4 +1,5 @@
 using System.Globalization;
+using System.Text;
 
 namespace Granary.Nemesis.Tests.Histories;
 
@@ -104,6 +105,9 @@ internal abstract record Operation
         Revoke revoke => revoke.Lease,
         _ => 0,
     };
+
+    // Keeps the computed properties out of messages.
+    protected virtual bool PrintMembers(StringBuilder builder) => false;
 }
 
 /// <param name="Revision">The revision in the response header.</param>

@@ -4,7 +4,7 @@ using Granary.Nemesis.Tests.Scenarios;
 namespace Granary.Nemesis.Tests.Load;
 
 /// <summary>The clients that each repeat one job, on keys of their own, at one member after the other.</summary>
-internal sealed class BackgroundClients(Scenario scenario, CallRecorder recorder, EventLog log, SizeModel size)
+internal sealed class BackgroundClients(Scenario scenario, CallRecorder recorder, EventLog log, SizeModel size, WatchClients watchers)
 {
     private const int MaxKeysPerTxn = 125;
     private const int OverwrittenBytesPerTxn = 1_000_000;
@@ -16,6 +16,8 @@ internal sealed class BackgroundClients(Scenario scenario, CallRecorder recorder
     private const int LargePopularValues = 3;
 
     private static readonly Caller Caller = new(-2);
+
+    private int _largePopularValues;
 
     private int OverwrittenValueBytes => Math.Max(scenario.MaxValueBytes, 16_000);
 
@@ -32,10 +34,10 @@ internal sealed class BackgroundClients(Scenario scenario, CallRecorder recorder
 
     public Task Run(CancellationToken ending)
     {
-        List<Task> clients = [Repeat(0.2, (_, member) => Compact(member)), Repeat(1.5, (round, member) => AbandonLease(round, member))];
+        List<Task> clients = [Repeat(0.2, (_, member) => Compact(member)), Repeat(1.5, AbandonLease)];
         clients.AddRange(scenario.Has(Feature.SteadyOverwrites) ? [Repeat(0.2, OverwriteSome)] : []);
         clients.AddRange(scenario.Has(Feature.BulkDeletions) ? [Repeat(4, DeleteInBulk)] : []);
-        clients.AddRange(scenario.Has(Feature.ManyWatchers) ? [Repeat(2, WritePopularKey)] : []);
+        clients.AddRange(scenario.Has(Feature.ManyWatchers) ? [Repeat(1, (_, member) => WritePopularKey(member))] : []);
         return Task.WhenAll(clients);
 
         // A round that waits at a member with a fault delays only the later rounds at that member.
@@ -76,8 +78,9 @@ internal sealed class BackgroundClients(Scenario scenario, CallRecorder recorder
 
     private async Task AbandonLease(int round, int member)
     {
-        var lease = (2L * round) + 1;
-        if (await recorder.Do(Caller, new Operation.Renew(lease, MixedClient.Ttl), member) is not null)
+        // A short TTL shows an expiry that waits, and a long one a lease clock that runs slowly.
+        var (lease, ttl) = ((2L * round) + 1, TimeSpan.FromSeconds(round % 2 == 0 ? 10 : 2));
+        if (await recorder.Do(Caller, new Operation.Renew(lease, ttl), member) is not null)
         {
             await recorder.Do(Caller, new Operation.Write([$"abandoned-{round}"], recorder.NewValue(Caller, 10), lease), member);
         }
@@ -116,9 +119,13 @@ internal sealed class BackgroundClients(Scenario scenario, CallRecorder recorder
         await recorder.Do(Caller, lease == 0 ? new Operation.Delete(prefix, End: "bulk.") : new Operation.Revoke(lease), member);
     }
 
-    private Task WritePopularKey(int round, int member)
+    private async Task WritePopularKey(int member)
     {
-        var bytes = round % 3 == 1 && round < 3 * LargePopularValues ? scenario.MaxValueBytes : 100;
-        return recorder.Do(Caller, new Operation.Write([WatchClients.PopularKey], recorder.NewValue(Caller, bytes)), member);
+        var isLarge = watchers.AreWatching && _largePopularValues < LargePopularValues;
+        var write = new Operation.Write([WatchClients.PopularKey], recorder.NewValue(Caller, isLarge ? scenario.MaxValueBytes : 100));
+        if (await recorder.Do(Caller, write, member) is not null && isLarge)
+        {
+            Interlocked.Increment(ref _largePopularValues);
+        }
     }
 }

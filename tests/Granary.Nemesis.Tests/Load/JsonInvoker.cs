@@ -71,6 +71,7 @@ internal sealed class JsonInvoker(HttpClient http) : CallInvoker
     private sealed class Lines<TRequest, TResponse>(CallOptions options, Func<TRequest, CancellationToken, Task<HttpResponseMessage>> post)
         : IClientStreamWriter<TRequest>, IAsyncStreamReader<TResponse>, IDisposable
     {
+        private Task _opened = Task.CompletedTask;
         private HttpResponseMessage? _response;
         private StreamReader? _reader;
 
@@ -78,7 +79,7 @@ internal sealed class JsonInvoker(HttpClient http) : CallInvoker
 
         public TResponse Current { get; private set; } = default!;
 
-        public Task WriteAsync(TRequest message) => HttpCalls.Run(options, async token =>
+        public Task WriteAsync(TRequest message) => _opened = HttpCalls.Run(options, async token =>
         {
             _response = await post(message, token);
             return _reader = new StreamReader(await _response.Content.ReadAsStreamAsync(token), bufferSize: 64 << 10);
@@ -88,6 +89,7 @@ internal sealed class JsonInvoker(HttpClient http) : CallInvoker
 
         public async Task<bool> MoveNext(CancellationToken cancellationToken)
         {
+            await _opened;
             if (await HttpCalls.Run(options, token => _reader!.ReadLineAsync(token).AsTask()) is not { } line)
             {
                 return false;

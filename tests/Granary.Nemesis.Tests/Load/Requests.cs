@@ -124,19 +124,9 @@ internal sealed class Requests(Logins logins)
         };
     }
 
-    // If the connection is cut while a stream's first request is in flight, some writes fail with a transport exception instead of a
-    // status.
-    private static async Task Write<T>(IClientStreamWriter<T> requests, T request)
-    {
-        try
-        {
-            await requests.WriteAsync(request);
-        }
-        catch (Exception exception) when (exception is IOException or HttpRequestException)
-        {
-            throw new RpcException(new Status(StatusCode.Unavailable, exception.Message, exception));
-        }
-    }
+    // If the stream ends while its first request is in flight, the write fails with an arbitrary error. The next read has the real one.
+    private static ConfiguredTaskAwaitable Write<T>(IClientStreamWriter<T> requests, T request) =>
+        requests.WriteAsync(request).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
 
     private async Task<Answer> Send(CallInvoker invoker, Operation operation, CallOptions options)
     {

@@ -24,6 +24,9 @@ internal sealed class WatchClients(
     /// <summary>The streams that have ended, which is all of them after <see cref="Stop"/>.</summary>
     public IReadOnlyList<Watcher> Streams => [.. _streams];
 
+    /// <summary>Whether every client has a watch that its member has confirmed.</summary>
+    public bool AreWatching => _clients.TrueForAll(static one => one.Client.IsWatching);
+
     public void Start()
     {
         var (random, hasSlowReaders) = (scenario.RandomOf(part: 2), scenario.Has(Feature.SlowReaders));
@@ -115,6 +118,7 @@ internal sealed class WatchClients(
         {
             await foreach (var response in requests.Watch(client.Member, client.Caller, client.Key, start, cancellationToken))
             {
+                client.IsWatching = true;
                 if (response.Events.Count > 0)
                 {
                     responses.Add([.. response.Events.Select(Requests.ChangeOf)]);
@@ -144,6 +148,7 @@ internal sealed class WatchClients(
             failure = new Failure(client.Member.Endpoint, journal.Now, exception.StatusCode, exception.Status.Detail);
         }
 
+        client.IsWatching = false;
         _streams.Add(new Watcher($"a watcher of {client.Key ?? "all keys"} at {client.Member.Endpoint} from {opened}", start, responses)
         {
             Key = client.Key,
@@ -160,5 +165,7 @@ internal sealed class WatchClients(
     {
         /// <summary>The first revision that the client has neither received nor lost to a compaction.</summary>
         public long Next { get; set; } = 1;
+
+        public bool IsWatching { get; set; }
     }
 }

@@ -24,7 +24,7 @@ internal sealed class Workload : IAsyncDisposable
         var requests = new Requests(Logins);
         Recorder = new CallRecorder(_members, requests, Size, journal);
         Watchers = new WatchClients(scenario, _members, requests, _log, journal);
-        _background = new BackgroundClients(scenario, Recorder, _log, Size);
+        _background = new BackgroundClients(scenario, Recorder, _log, Size, Watchers);
 
         MemberConnection Connect(Server server) => new(server.Endpoint, testbed.ClientUrlOf(server), testbed.Settings.Authority);
     }
