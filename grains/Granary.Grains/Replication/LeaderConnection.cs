@@ -18,6 +18,12 @@ public sealed class LeaderConnection
     private readonly Lock _gate = new();
     private volatile Link? _link;
 
+    /// <summary>The clock that measures the age of a failure.</summary>
+    internal TimeProvider Time { get; init; } = BootClock.Instance;
+
+    /// <summary>Ends the waits on a closed connection. By default they continue on the thread pool, not on the caller's thread.</summary>
+    internal Action<CancellationTokenSource> Cancel { get; init; } = static broken => _ = broken.CancelAsync();
+
     /// <summary>Returns a token for the next call, which is canceled when the term is over or a connection closes.</summary>
     public CancellationToken TokenOf(Leader leader)
     {
@@ -59,13 +65,13 @@ public sealed class LeaderConnection
         RecordFailure(silo);
         if (_link is { Leader.Silo.Length: > 0 } link && EndPointOf(link.Leader.Silo).Equals(silo))
         {
-            _ = link.Broken.CancelAsync();
+            Cancel(link.Broken);
         }
     }
 
     private static IPEndPoint EndPointOf(string silo) => SiloAddress.FromParsableString(silo).Endpoint;
 
-    private void RecordFailure(EndPoint silo) => _failures.GetOrAdd(silo, static _ => new LastTime()).Note();
+    private void RecordFailure(EndPoint silo) => _failures.GetOrAdd(silo, static (_, time) => new LastTime(time), Time).Note();
 
     private sealed record Link(Leader Leader, CancellationTokenSource Broken);
 }

@@ -19,8 +19,26 @@ internal sealed class LeaderResponses(ILeadership leadership, LeaderConnection c
     // The leader responds on its connections in turn, and more than one of them may be half-open.
     private const int CopiesPerCheck = 3;
 
+    // Like a plain await, it continues in the caller's context. A simulation relies on that to stay on one thread.
+    private const ConfigureAwaitOptions WithoutThrowing =
+        ConfigureAwaitOptions.SuppressThrowing | ConfigureAwaitOptions.ContinueOnCapturedContext;
+
+    private static readonly TimeSpan RetryInterval = TimeSpan.FromMilliseconds(20);
+
     /// <summary>The time between two checks of a call that waits.</summary>
     public TimeSpan CheckInterval { get; } = options.WriteTimeout / ChecksPerTimeout;
+
+    /// <summary>Whether a call may have failed only because its leader is gone or unreachable.</summary>
+    public static bool MayBeLeaderChange(EtcdException exception, Leader leader) =>
+        exception.OutcomeUnknown || exception.Error == EtcdError.LeaderChanged || (exception.Error == EtcdError.Stopped && !leader.IsOwn);
+
+    /// <summary>Makes an idempotent call on one leader, and waits for the first response.</summary>
+    /// <exception cref="EtcdException">The call was rejected, or no response is to be expected.</exception>
+    public ValueTask<T> CallIdempotent<T>(Leader leader, Func<Leader, ValueTask<T>> call)
+    {
+        var over = connection.TokenOf(leader);
+        return Wait(leader, Hedge(leader, call, over), write: null, over);
+    }
 
     /// <summary>Makes an idempotent call, and repeats it while its response may have been lost. The first response counts.</summary>
     /// <param name="over">Ends the repetitions, but not the wait.</param>
@@ -40,6 +58,14 @@ internal sealed class LeaderResponses(ILeadership leadership, LeaderConnection c
 
         // This member's own writes complete or fail by themselves when it loses leadership.
         return leader.IsOwn ? Await(leader, call.AsTask(), write: null, CancellationToken.None) : Await(leader, call.AsTask(), write, over);
+    }
+
+    /// <summary>Waits briefly before a retry. A change of the leader, or progress in following it, ends the wait early.</summary>
+    public async Task Pause(Leader seen, CancellationToken cancellationToken)
+    {
+        var changed = leadership.Changed(seen, cancellationToken);
+        await changed.WaitAsync(RetryInterval, options.Time, cancellationToken).ConfigureAwait(WithoutThrowing);
+        cancellationToken.ThrowIfCancellationRequested();
     }
 
     private static EtcdException UnknownOutcome() => new(EtcdError.Timeout, outcomeUnknown: true);
@@ -94,7 +120,7 @@ internal sealed class LeaderResponses(ILeadership leadership, LeaderConnection c
     // Waits until the next check is due.
     private async ValueTask<bool> Completes(Task call, CancellationToken over)
     {
-        await call.WaitAsync(CheckInterval, options.Time, over).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        await call.WaitAsync(CheckInterval, options.Time, over).ConfigureAwait(WithoutThrowing);
         return call.IsCompleted;
     }
 

@@ -40,4 +40,7 @@ public sealed record CommitLogOptions
 
     /// <summary>Records the start and the end of each write to the replica.</summary>
     internal ApplyProgress Applies { get; init; } = new();
+
+    /// <summary>The number of fences that are kept individually. Older ones become watermarks.</summary>
+    internal int MaxFences { get; init; } = FencedWrites.Capacity;
 }

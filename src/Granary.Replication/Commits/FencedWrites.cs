@@ -7,9 +7,10 @@ namespace Granary.Replication.Commits;
 /// A fence is never lifted, because its write may still be on its way. Instead, the oldest fence becomes a watermark that also fences all
 /// earlier writes of its process. That is safe: the sender of a rejected write checks the log, and sends the write again with a new origin.
 /// </remarks>
-internal sealed class FencedWrites
+/// <param name="capacity">The number of fences that are kept individually.</param>
+internal sealed class FencedWrites(int capacity)
 {
-    /// <summary>The number of fences that are kept individually.</summary>
+    /// <summary>The capacity in a server.</summary>
     public const int Capacity = 10_000;
 
     private readonly ConcurrentDictionary<(ulong Process, long Sequence), bool> _recent = new();
@@ -24,7 +25,7 @@ internal sealed class FencedWrites
         }
 
         _order.Enqueue((process, sequence));
-        if (_order.Count > Capacity)
+        if (_order.Count > capacity)
         {
             // The watermark is raised first and read last, so a concurrent query finds the fence in one place or the other.
             var oldest = _order.Dequeue();

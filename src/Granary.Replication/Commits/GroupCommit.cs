@@ -49,7 +49,7 @@ internal sealed partial class GroupCommit
         _metrics = options.Metrics;
         _applies = options.Applies;
         BeginTerm(options);
-        _sequencer = new Sequencer(replica.State, replica.Quotas);
+        _sequencer = new Sequencer(replica.State, replica.Quotas, options.MaxFences);
     }
 
     public bool IsFenced(WriteOrigin origin) => _sequencer.IsFenced(origin.Process, origin.Sequence);

@@ -12,6 +12,7 @@ namespace Granary.Replication.Commits;
 /// <summary>Orders records in the log, assigns their revisions, and rejects batches that were evaluated on outdated state.</summary>
 /// <param name="state">The replica's state before the first record to be sequenced.</param>
 /// <param name="quotas">The replica's usage of the quotas, which includes all published records.</param>
+/// <param name="maxFences">The number of fences that are kept individually.</param>
 /// <remarks>
 /// <para>
 /// Writes use optimistic concurrency. A grain evaluates a batch on a snapshot of the replica, and the sequencer later validates it against
@@ -45,10 +46,10 @@ namespace Granary.Replication.Commits;
 /// instead of being retried: a batch from another term, and any batch while only the disk space reserved for compactions is left.
 /// </para>
 /// </remarks>
-internal sealed class Sequencer(ReplicaState state, QuotaCounters quotas)
+internal sealed class Sequencer(ReplicaState state, QuotaCounters quotas, int maxFences)
 {
     private readonly LeaseFences _leases = new();
-    private readonly FencedWrites _fenced = new();
+    private readonly FencedWrites _fenced = new(maxFences);
 
     // What the unpublished batches add to the usage of each quota's prefix.
     private readonly Dictionary<ByteString, DataSize> _unappliedUsage = new(KeyComparer.Instance);

@@ -1,0 +1,160 @@
+using Granary.Grains.KeyRanges;
+using Granary.Grains.Replication;
+using Granary.Grains.Tracing;
+using Granary.Mvcc.Auth;
+using Granary.Mvcc.Errors;
+using Granary.Replication.Roles;
+using Granary.Storage.Replicas;
+
+namespace Granary.Api.Routing;
+
+/// <summary>Sends a write to the leader until it has taken effect once, also across leader changes and lost messages.</summary>
+/// <remarks>
+/// Each attempt has its own origin. The next attempt starts only when this member's replica shows that the previous one can never be
+/// applied. <see cref="WritesInFlight"/> explains how.
+/// </remarks>
+/// <param name="fence">Asks a leader never to append the caller's origin. Returns an index after any record with that origin.</param>
+internal sealed class ExactlyOnceWrites(
+    ILeadership leadership, LeaderConnection connection, LeaderResponses responses, Replica replica, ApiOptions options,
+    Func<Leader, Caller, ValueTask<long>> fence)
+{
+    // Doubling would make a write wait for minutes while a leader loses most of its responses.
+    private const double WaitGrowth = 1.25;
+
+    private readonly TimeSpan _timeout = options.WriteTimeout;
+    private readonly TimeProvider _time = options.Time;
+    private long _rebuilt;
+    private long _fenced;
+
+    /// <summary>The number of writes whose response was lost, and was rebuilt from the log.</summary>
+    public long RebuiltCount => Interlocked.Read(ref _rebuilt);
+
+    /// <summary>The number of writes that their leader has fenced, and that were then sent again.</summary>
+    public long FencedCount => Interlocked.Read(ref _fenced);
+
+    /// <summary>Makes a write take effect once, also across leader changes.</summary>
+    /// <param name="write">Calls the leader's grain with the given caller, which carries the write's origin.</param>
+    /// <param name="rebuild">Builds the response if the write is found in the log after its leader has failed.</param>
+    /// <param name="reservation">The reservation for a rebuilt response that may be large.</param>
+    /// <exception cref="EtcdException">The write was rejected, or its outcome is unknown.</exception>
+    public async ValueTask<(T Response, Leader Leader)> Write<T>(
+        Caller caller, Func<Leader, Caller, ValueTask<T>> write, Func<AppliedWrite, T> rebuild, ResponseReservation? reservation,
+        CancellationToken cancellationToken)
+    {
+        var minWait = responses.CheckInterval;
+        var firstFailure = default(FirstFailure);
+        while (true)
+        {
+            var leader = await leadership.WaitForLeader(cancellationToken);
+            var sentAt = _time.GetTimestamp();
+            var origin = leadership.LogsOrigins ? replica.InFlight.Begin(leader.Term) : null;
+            try
+            {
+                // A forwarded call gets an ID, by which the leader detects a duplicate. It ends with this method's request context.
+                ForwardedCalls.Mark(!leader.IsOwn);
+                return (await Send(leader, caller, origin, write, minWait), leader);
+            }
+            catch (EtcdException exception) when (origin is not null && LeaderResponses.MayBeLeaderChange(exception, leader))
+            {
+                var waited = _time.GetElapsedTime(sentAt);
+                if (waited >= minWait && connection.MayHaveLost(leader, minWait) && leadership.IsLeaderAlive)
+                {
+                    // The write may only be slow, so its next attempt gets more time.
+                    minWait *= WaitGrowth;
+                    firstFailure = default;
+                }
+
+                // Retries within a term share one timeout. A call that has used it up gets only the time for an election.
+                var timeout = waited < _timeout ? _timeout - firstFailure.Elapsed(leader, _time) : _timeout / 4;
+                if (await FindInLog(leader, origin, timeout, cancellationToken) is { } applied)
+                {
+                    return (await WriteResponses.Rebuild(rebuild, applied, reservation, cancellationToken), leader);
+                }
+            }
+            catch (EtcdException exception) when (exception.Error == EtcdError.LeaderChanged && leader.IsOwn
+                && firstFailure.Elapsed(leader, _time) < _timeout)
+            {
+                // Only a local rejection is certain. Another member's may be that of a copy which Orleans resent.
+                await responses.Pause(leader, cancellationToken);
+            }
+            finally
+            {
+                if (origin is not null)
+                {
+                    replica.InFlight.End(origin);
+                }
+            }
+        }
+    }
+
+    private ValueTask<T> Send<T>(
+        Leader leader, Caller caller, WriteOrigin? origin, Func<Leader, Caller, ValueTask<T>> write, TimeSpan minWait)
+    {
+        if (origin is null)
+        {
+            // Without an origin there is no second attempt, so a lost write fails after the whole timeout.
+            return responses.Wait(leader, write(leader, caller), new LeaderResponses.WriteAttempt(Origin: null, _timeout), leader.Over);
+        }
+
+        var over = connection.TokenOf(leader);
+        var call = write(leader, caller with { Origin = origin });
+        return responses.Wait(leader, call, new LeaderResponses.WriteAttempt(origin, minWait), over);
+    }
+
+    // Returns null if the write must be sent again: its term has ended without it, or its leader has fenced it before it was appended.
+    private async Task<AppliedWrite?> FindInLog(Leader sentTo, WriteOrigin origin, TimeSpan timeout, CancellationToken cancellationToken)
+    {
+        using var span = GrainTrace.StartWait("wait for outcome");
+        var start = _time.GetTimestamp();
+        Task<long>? fenceIndex = null;
+        while (true)
+        {
+            var leader = leadership.Leader;
+
+            // This is read before the outcome, which therefore reflects every record up to the fence.
+            var isFenced = fenceIndex is { IsCompletedSuccessfully: true } && replica.State.AppliedIndex >= await fenceIndex;
+            switch (replica.InFlight.OutcomeOf(origin, out var applied))
+            {
+                case WriteOutcome.Applied:
+                    Interlocked.Increment(ref _rebuilt);
+                    return applied;
+                case WriteOutcome.Dropped:
+                    return null;
+                case WriteOutcome.Pending when isFenced:
+                    Interlocked.Increment(ref _fenced);
+                    return null;
+                case WriteOutcome.Pending when _time.GetElapsedTime(start) < timeout:
+                    break;
+                default:
+                    throw new EtcdException(EtcdError.Timeout, outcomeUnknown: true);
+            }
+
+            var needsFence = fenceIndex is null || fenceIndex.Exception is not null;
+            if (needsFence && ReferenceEquals(leader, sentTo) && leadership.IsLeaderAlive)
+            {
+                fenceIndex = responses.CallIdempotent(leader, leader => fence(leader, Caller.Server with { Origin = origin })).AsTask();
+            }
+
+            await responses.Pause(leader, cancellationToken);
+        }
+    }
+
+    /// <summary>When a write first failed in the term of its latest attempt.</summary>
+    private struct FirstFailure
+    {
+        private long _term;
+        private long _at;
+
+        /// <summary>Records a failure under a leader, and returns the time since the first one in that term.</summary>
+        public TimeSpan Elapsed(Leader leader, TimeProvider time)
+        {
+            if (_term != leader.Term)
+            {
+                _term = leader.Term;
+                _at = time.GetTimestamp();
+            }
+
+            return time.GetElapsedTime(_at);
+        }
+    }
+}
