@@ -1,0 +1,75 @@
+using Granary.Storage.Stores;
+using Granary.Storage.Stores.Memory;
+
+namespace Granary.Server.Tests.CommitProtocol;
+
+/// <summary>A store in memory that lets the waiting writes run in the middle of a publication, as other threads would.</summary>
+/// <remarks>
+/// The replica writes to its store just before it replaces the published view, and releases the old view's snapshot just after.
+/// </remarks>
+/// <param name="preempt">Runs at those two points.</param>
+internal sealed class PreemptedStore(Action preempt) : IStore
+{
+    private readonly MemoryStore _store = new();
+    private bool _isPreemptible;
+
+    public long SizeBytes => _store.SizeBytes;
+
+    public long UnflushedBytes => _store.UnflushedBytes;
+
+    public StoreStatistics Statistics => _store.Statistics;
+
+    /// <summary>Runs work of the replica's applying thread. No other work is preempted.</summary>
+    public void RunPreemptibly(Action apply)
+    {
+        _isPreemptible = true;
+        apply();
+        _isPreemptible = false;
+    }
+
+    public IStoreBatch CreateBatch() => _store.CreateBatch();
+
+    public void Write(IStoreBatch batch)
+    {
+        Preempt();
+        _store.Write(batch);
+    }
+
+    public IStoreSnapshot Snapshot() => new ObservedSnapshot(_store.Snapshot(), this);
+
+    public void Flush() => _store.Flush();
+
+    public void Reclaim(Family family, bool isThorough = false) => _store.Reclaim(family, isThorough);
+
+    public void Dispose() => _store.Dispose();
+
+    private void Preempt()
+    {
+        if (_isPreemptible)
+        {
+            _isPreemptible = false;
+            preempt();
+            _isPreemptible = true;
+        }
+    }
+
+    private sealed class ObservedSnapshot(IStoreSnapshot snapshot, PreemptedStore store) : IStoreSnapshot
+    {
+        public T? Read<TState, T>(Family family, ReadOnlySpan<byte> key, TState state, ValueReader<TState, T> reader)
+            where T : class? =>
+            snapshot.Read(family, key, state, reader);
+
+        public IStoreCursor Scan(Family family, ReadOnlySpan<byte> start, byte[]? end) => snapshot.Scan(family, start, end);
+
+        public IStoreCursor ScanOnce(Family family, ReadOnlySpan<byte> start = default, byte[]? end = null) =>
+            snapshot.ScanOnce(family, start, end);
+
+        public IReadOnlyList<StoreChunk> Chunks(Family family) => snapshot.Chunks(family);
+
+        public void Dispose()
+        {
+            snapshot.Dispose();
+            store.Preempt();
+        }
+    }
+}
