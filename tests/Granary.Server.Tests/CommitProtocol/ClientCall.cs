@@ -17,7 +17,7 @@ internal sealed record ClientCall(int Id, SimulatedMember Member, IMessage Reque
     /// <summary>The term of the latest attempt; null before the first.</summary>
     public long? Term { get; set; }
 
-    /// <summary>Whether its member has installed a snapshot during the latest attempt.</summary>
+    /// <summary>Whether its member has installed a snapshot during the latest attempt, before it had applied the write.</summary>
     public bool IsHidden { get; set; }
 
     /// <summary>Set when the write is committed.</summary>

@@ -14,6 +14,7 @@ internal sealed class CommitHistory
     private const int Calls = 8;
     private const int StepsWithFaults = 120;
     private const int MaxStepsAfterFaults = 5000;
+    private const int MaxAttempts = 200;
 
     private static readonly TimeSpan Timeout = new ClusterTimes().RequestTimeout;
     private static readonly TimeSpan CheckInterval = Timeout / 10;
@@ -108,7 +109,7 @@ internal sealed class CommitHistory
                 _ = Call(_scheduler.Pick(_members));
             }
 
-            CheckDurability();
+            EndStep();
         }
     }
 
@@ -126,7 +127,7 @@ internal sealed class CommitHistory
             }
             else if (_scheduler.RunStep())
             {
-                CheckDurability();
+                EndStep();
             }
             else if (_calls.TrueForAll(static call => call.HasEnded))
             {
@@ -143,9 +144,7 @@ internal sealed class CommitHistory
     {
         if (_scheduler.Injects(_scenario.DepositionPercent) && _log.Term is { IsDeposed: false } term)
         {
-            _coverage.Count(Situation.DroppedRecord, term.Depose());
-            _members.ForEach(static member => member.ScheduleHeartbeat());
-            _scheduler.Add(Elect, delayPercent: 10);
+            Depose(term);
         }
 
         if (_scheduler.Injects(_scenario.ResetPercent))
@@ -153,14 +152,34 @@ internal sealed class CommitHistory
             _network.Reset(_scheduler.Pick(_members));
         }
 
-        if (_scheduler.Injects(_scenario.SnapshotPercent))
+        // A snapshot that skips a compaction is the harder case: it also removes the history from which a response is rebuilt.
+        var source = _log.Term!.Leader;
+        var follower = _scheduler.Pick(_members);
+        var skipsCompaction = follower.Replica.State.CompactedRevision < source.Replica.State.CompactedRevision;
+        if (_scheduler.Injects(_scenario.SnapshotPercent * (skipsCompaction ? 20 : 1)))
         {
-            TryInstallSnapshot(_scheduler.Pick(_members), source: _log.Term!.Leader);
+            TryInstallSnapshot(follower, source);
         }
 
         if (_scheduler.Injects(_scenario.StallPercent))
         {
             _scheduler.Advance(CheckInterval);
+        }
+    }
+
+    private void Depose(ScriptedTerm term)
+    {
+        _coverage.Count(Situation.DroppedRecord, term.Depose());
+        _members.ForEach(static member => member.ScheduleHeartbeat());
+        _scheduler.Add(Elect, delayPercent: 10);
+        if (_scheduler.Injects(percent: 60))
+        {
+            _scheduler.Pick([term.Leader, _scheduler.Pick(_members)]).MissHeartbeats();
+        }
+
+        if (_scenario.DuplicatePercent > 0)
+        {
+            _network.Resend();
         }
     }
 
@@ -174,7 +193,8 @@ internal sealed class CommitHistory
 
     private void TryInstallSnapshot(SimulatedMember follower, SimulatedMember source)
     {
-        if (follower.Leading is not null || follower.Replica.State.AppliedIndex >= source.Replica.State.AppliedIndex)
+        var applied = follower.Replica.State.AppliedIndex;
+        if (follower.Leading is not null || applied >= source.Replica.State.AppliedIndex)
         {
             return;
         }
@@ -186,12 +206,20 @@ internal sealed class CommitHistory
         follower.InstallSnapshot(source);
         HideCalls();
 
-        void HideCalls() => _calls.ForEach(call => call.IsHidden |= call.Member == follower);
+        void HideCalls()
+        {
+            foreach (var call in _calls)
+            {
+                var isApplied = call.Effect?.Index <= applied;
+                call.IsHidden |= call.Member == follower && !isApplied;
+            }
+        }
     }
 
     private async Task Call(SimulatedMember member)
     {
         var call = _workload.Next(_calls.Count + 1, member, _members.Max(static one => one.Replica.State.Revision));
+        var attempts = 0;
         _calls.Add(call);
         _scheduler.Trace?.Add($"call {call.Id} starts at member {member.Id}: {call.Request.Descriptor.Name} {call.Request}");
         try
@@ -215,6 +243,8 @@ internal sealed class CommitHistory
 
         ValueTask<IMessage> Attempt(Leader leader, Caller caller)
         {
+            // A loop that retries without waiting would never return to the scheduler.
+            Assert.True(++attempts < MaxAttempts, "The write is retried endlessly.");
             if (call.Term < leader.Term)
             {
                 _coverage.Count(Situation.DroppedWrite);
@@ -225,7 +255,7 @@ internal sealed class CommitHistory
         }
     }
 
-    private void CheckDurability()
+    private void EndStep()
     {
         foreach (var member in _members)
         {
@@ -233,6 +263,8 @@ internal sealed class CommitHistory
             {
                 _scheduler.Fail($"Member {member.Id} has published a record that is not durable.");
             }
+
+            member.RemoveCompactedHistory();
         }
     }
 

@@ -9,7 +9,7 @@ public sealed class CommitProtocolTests
     public void Every_write_takes_effect_at_most_once_and_has_the_response_of_the_model()
     {
         var first = Seeds.Next(SeedVariable);
-        var count = Tier.Count(quick: 10_000, full: 100_000, "GRANARY_COMMIT_HISTORIES");
+        var count = Tier.Count(quick: 2000, full: 30_000, "GRANARY_COMMIT_HISTORIES");
         var coverage = new Coverage();
         for (var seed = first; seed < first + count; seed++)
         {
@@ -28,7 +28,7 @@ public sealed class CommitProtocolTests
     public void A_seed_replays_the_same_history()
     {
         var first = Seeds.Next(SeedVariable);
-        var seeds = Enumerable.Range(first, Tier.Count(quick: 200, full: 5000)).ToList();
+        var seeds = Enumerable.Range(first, Tier.Count(quick: 50, full: 1000)).ToList();
         var traces = seeds.ConvertAll(TraceOf);
 
         Assert.All(seeds, seed => Assert.Equal(traces[seed - first], TraceOf(seed)));

@@ -41,8 +41,9 @@ internal sealed class LeaderGrains : IDisposable
 
     public async ValueTask<IMessage> Write(long term, ClientCall call, Caller caller)
     {
-        // Orleans cannot activate a grain of an earlier term, so even a duplicate may be rejected before it is recognized.
-        EtcdException.ThrowIf(term < _log.Term && _scheduler.Next(4) == 0 ? EtcdError.LeaderChanged : null);
+        // Once a term is over, a call may fail before it reaches its grain. Even a duplicate is then rejected, not recognized.
+        var isOver = !_log.IsLeading || term < _log.Term;
+        EtcdException.ThrowIf(isOver && _scheduler.Next(2) == 0 ? EtcdError.LeaderChanged : null);
         switch (call.Request)
         {
             case CompactionRequest compaction:

@@ -13,7 +13,9 @@ internal sealed class Scenario(Scheduler scheduler)
     /// <summary>The probability that a request or a response is lost.</summary>
     public int LossPercent { get; } = scheduler.Pick([0, 10, 30]);
 
-    public int DuplicatePercent { get; } = scheduler.Pick([0, 0, 20]);
+    public int DuplicatePercent { get; } = scheduler.Pick([0, 15]);
+
+    public int LateResponsePercent { get; } = scheduler.Pick([10, 90]);
 
     /// <summary>The probability that a follower applies its next records late.</summary>
     public int LagPercent { get; } = scheduler.Pick([5, 50]);
@@ -23,7 +25,7 @@ internal sealed class Scenario(Scheduler scheduler)
 
     public int ResetPercent { get; } = scheduler.Pick([0, 2, 6]);
 
-    public int SnapshotPercent { get; } = scheduler.Pick([0, 0, 5]);
+    public int SnapshotPercent { get; } = scheduler.Pick([0, 4]);
 
     /// <summary>The probability that the time until the next check of the waiting calls passes.</summary>
     public int StallPercent { get; } = scheduler.Pick([0, 1, 2, 10]);

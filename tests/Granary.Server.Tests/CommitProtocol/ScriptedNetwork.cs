@@ -9,6 +9,8 @@ namespace Granary.Server.Tests.CommitProtocol;
 /// <summary>Carries the calls to a leader's grains. It delays, reorders, duplicates and loses messages.</summary>
 internal sealed class ScriptedNetwork(Scheduler scheduler, Scenario scenario, IReadOnlyList<SimulatedMember> members, Coverage coverage)
 {
+    private readonly List<(Task Response, Action Duplicate)> _sent = [];
+
     public ValueTask<IMessage> Write(ClientCall call, Leader leader, Caller caller) =>
         Send(call.Member, leader, caller.Origin!, call, grains => grains.Write(leader.Term, call, caller));
 
@@ -23,6 +25,13 @@ internal sealed class ScriptedNetwork(Scheduler scheduler, Scenario scenario, IR
             scheduler.Trace?.Add($"member {member.Id} loses its connection to member {leader.MemberId}");
             member.Connection.OnClosed(MemberOf(leader).EndPoint);
         }
+    }
+
+    /// <summary>Sends every call again that has no response yet, as Orleans may when a connection breaks.</summary>
+    public void Resend()
+    {
+        _sent.RemoveAll(static call => call.Response.IsCompleted);
+        _sent.ForEach(static call => call.Duplicate());
     }
 
     private SimulatedMember MemberOf(Leader leader) => members[(int)leader.MemberId - 1];
@@ -41,14 +50,20 @@ internal sealed class ScriptedNetwork(Scheduler scheduler, Scenario scenario, IR
         // The context carries the ID by which the leader detects a duplicate.
         var context = ExecutionContext.Capture()!;
         var response = new TaskCompletionSource<T>();
+        _sent.Add((response.Task, Duplicate));
         scheduler.Add(Deliver, delayPercent: 20);
         if (scheduler.Injects(scenario.DuplicatePercent))
+        {
+            Duplicate();
+        }
+
+        return new ValueTask<T>(response.Task);
+
+        void Duplicate()
         {
             coverage.Count(Situation.DuplicateRequest);
             scheduler.Add(Deliver, delayPercent: 50);
         }
-
-        return new ValueTask<T>(response.Task);
 
         void Deliver()
         {
@@ -80,12 +95,18 @@ internal sealed class ScriptedNetwork(Scheduler scheduler, Scenario scenario, IR
             if (!scheduler.Injects(scenario.LossPercent))
             {
                 Trace(error?.Message ?? "succeeds");
-                scheduler.Add(() => response.TrySetFromTask(result), delayPercent: 20);
+                scheduler.Add(() => response.TrySetFromTask(result), scenario.LateResponsePercent);
+                return;
+            }
+
+            Trace("loses its response");
+            if (scheduler.Injects(2 * scenario.DuplicatePercent))
+            {
+                Duplicate();
                 return;
             }
 
             // No failure need reveal the loss if the sender can find the write in its replica.
-            Trace("loses its response");
             if (call is not { Effect: { } effect, IsHidden: false } || sender.Replica.State.AppliedIndex < effect.Index)
             {
                 scheduler.Add(NoticeLoss);

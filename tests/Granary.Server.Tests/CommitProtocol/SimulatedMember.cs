@@ -21,7 +21,9 @@ internal sealed class SimulatedMember : IDisposable
     private readonly PreemptedStore _store;
     private readonly SteppedCommitLog _commits;
     private readonly Follower _follower;
+    private readonly PhysicalCompaction _compaction;
     private bool _isApplyScheduled;
+    private bool _missesHeartbeats;
 
     public SimulatedMember(ulong id, Scheduler scheduler, Scenario scenario, ScriptedLog log, ScriptedNetwork network, ApiOptions options)
     {
@@ -33,6 +35,7 @@ internal sealed class SimulatedMember : IDisposable
         Silo = $"127.0.0.1:{id}@1";
         _store = new PreemptedStore(Preempt);
         Replica = new Replica(_store);
+        _compaction = new PhysicalCompaction(Replica, eventsPerStep: int.MaxValue);
         _commits = new SteppedCommitLog(scheduler, Replica, _store, scenario);
         _follower = new Follower(Replica, NullLogger.Instance, CancellationToken.None);
         _follower.Begin();
@@ -79,6 +82,19 @@ internal sealed class SimulatedMember : IDisposable
     /// <summary>Lets the member learn the state of the latest term in a later step.</summary>
     public void ScheduleHeartbeat() => _scheduler.Add(OnHeartbeat, delayPercent: 25);
 
+    /// <summary>Keeps the member from learning of a new term for many steps.</summary>
+    public void MissHeartbeats()
+    {
+        _missesHeartbeats = true;
+        _scheduler.Add(Reconnect, delayPercent: 100);
+
+        void Reconnect()
+        {
+            _missesHeartbeats = false;
+            ScheduleHeartbeat();
+        }
+    }
+
     public void ScheduleApply()
     {
         if (!_isApplyScheduled && Leading is null && Replica.State.AppliedIndex < _log.PublishedIndex)
@@ -95,6 +111,15 @@ internal sealed class SimulatedMember : IDisposable
         _scheduler.Trace?.Add($"member {Id} installs a snapshot at index {view.State.AppliedIndex}");
         _store.RunPreemptibly(() => _follower.Replace(store => Copy(view.Snapshot, store)));
         Roles.NotifyChanged();
+    }
+
+    /// <summary>Deletes the versions that a compaction has made unreadable. Only a view from before it still has them.</summary>
+    public void RemoveCompactedHistory()
+    {
+        if (!_compaction.IsDone)
+        {
+            _compaction.Step();
+        }
     }
 
     public void Dispose()
@@ -129,6 +154,11 @@ internal sealed class SimulatedMember : IDisposable
 
     private void OnHeartbeat()
     {
+        if (_missesHeartbeats)
+        {
+            return;
+        }
+
         StepDownIfDeposed();
         if (_log.Term is { IsDeposed: false } term)
         {
@@ -166,7 +196,6 @@ internal sealed class SimulatedMember : IDisposable
 
     private void ApplyThrough(long last)
     {
-        var compacted = Replica.State.CompactedRevision;
         _scheduler.Trace?.Add($"member {Id} applies through index {last}");
         _store.RunPreemptibly(() => _follower.Read((applied, _, apply) =>
         {
@@ -175,11 +204,6 @@ internal sealed class SimulatedMember : IDisposable
                 apply(index, _log[index]);
             }
         }));
-        if (Replica.State.CompactedRevision > compacted)
-        {
-            new PhysicalCompaction(Replica, eventsPerStep: int.MaxValue).Step();
-        }
-
         Roles.NotifyChanged();
     }
 
