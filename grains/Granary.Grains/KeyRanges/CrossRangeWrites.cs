@@ -42,6 +42,7 @@ internal sealed class CrossRangeWrites
     public async Task<IMessage?> Execute(IMessage request, Caller caller, ResponseReservation? reservation, CancellationToken cancellationToken)
     {
         var start = _options.Time.GetTimestamp();
+        var waitsSince = start;
         for (var reroutes = 0; reroutes < MaxReroutes;)
         {
             using var write = new PendingWrite(request, caller, request.CalculateSize(), _grain, _metrics, cancellationToken, reservation);
@@ -52,6 +53,7 @@ internal sealed class CrossRangeWrites
 
             try
             {
+                await TimeOutUnlessTaken(write, _options.MaxLatchWait - _options.Time.GetElapsedTime(waitsSince));
                 return await write.Completion;
             }
             catch (BudgetExhaustedException)
@@ -66,6 +68,7 @@ internal sealed class CrossRangeWrites
             {
                 EtcdException.ThrowIf(_options.Time.GetElapsedTime(start) > _options.MaxUsageWait ? pending.Error : null);
                 await Task.Delay(UsageRetryInterval, _options.Time, cancellationToken);
+                waitsSince = _options.Time.GetTimestamp();
             }
         }
 
@@ -81,6 +84,17 @@ internal sealed class CrossRangeWrites
         }
 
         return positions;
+    }
+
+    // A write that a batch has taken is not failed: it may be a large deletion, which takes as long as it needs.
+    private async Task TimeOutUnlessTaken(PendingWrite write, TimeSpan timeout)
+    {
+        await ((Task)write.Completion).WaitAsync(timeout > TimeSpan.Zero ? timeout : TimeSpan.Zero, _options.Time)
+            .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing | ConfigureAwaitOptions.ContinueOnCapturedContext);
+        if (!write.Completion.IsCompleted && write.TryTake())
+        {
+            write.Fail(new EtcdException(EtcdError.Timeout));
+        }
     }
 
     private async Task Commit(List<PendingWrite> batch)

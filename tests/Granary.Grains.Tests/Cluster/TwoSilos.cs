@@ -27,7 +27,7 @@ internal sealed class TwoSilos : IAsyncDisposable
     private readonly Replica _followerReplica = new(new MemoryStore());
     private readonly InProcessTestCluster _cluster;
 
-    private TwoSilos(TimeProvider? leaderTime, TimeProvider? followerMessagingTime)
+    private TwoSilos(TimeProvider? leaderTime, TimeProvider? followerMessagingTime, KeyRangeOptions options)
     {
         Log = new InMemoryLog(_leaderReplica, _followerReplica);
         var silos = 0;
@@ -37,7 +37,7 @@ internal sealed class TwoSilos : IAsyncDisposable
         builder.ConfigureSilo((_, silo) =>
         {
             var isLeader = Interlocked.Increment(ref silos) == 1;
-            silo.AddGranaryGrains(new KeyRangeOptions());
+            silo.AddGranaryGrains(options);
             silo.Services.AddGranaryStorage(isLeader ? _leaderReplica : _followerReplica, isLeader ? Log : new InMemoryLog());
             silo.Services.AddSingleton<ILeadership>(new FixedLeadership(isLeader));
 
@@ -74,9 +74,11 @@ internal sealed class TwoSilos : IAsyncDisposable
 
     /// <param name="leaderTime">The leader's clock; null for the system's.</param>
     /// <param name="followerMessagingTime">The clock by which the follower's calls time out; null for the system's.</param>
-    public static async Task<TwoSilos> Start(TimeProvider? leaderTime = null, TimeProvider? followerMessagingTime = null)
+    /// <param name="options">The options of the grains; null for the defaults.</param>
+    public static async Task<TwoSilos> Start(
+        TimeProvider? leaderTime = null, TimeProvider? followerMessagingTime = null, KeyRangeOptions? options = null)
     {
-        var silos = new TwoSilos(leaderTime, followerMessagingTime);
+        var silos = new TwoSilos(leaderTime, followerMessagingTime, options ?? new KeyRangeOptions());
         await silos._cluster.DeployAsync();
         ((FixedLeadership)silos.Follower.GetRequiredService<ILeadership>()).Follow(silos.Silo(isLeader: true).SiloAddress);
         return silos;

@@ -1,6 +1,8 @@
+using Google.Protobuf;
 using Granary.Grains.KeyRanges;
 using Granary.Grains.Tests.Cluster;
 using Granary.Mvcc.Auth;
+using Granary.Mvcc.Errors;
 using Granary.Protos;
 using Microsoft.Extensions.Time.Testing;
 
@@ -10,6 +12,25 @@ namespace Granary.Grains.Tests.KeyRanges;
 public sealed class KeyspaceGrainTests
 {
     private static CancellationToken Stop => TestContext.Current.CancellationToken;
+
+    [Fact]
+    public async Task A_write_that_does_not_get_its_ranges_in_time_fails_and_is_never_written()
+    {
+        await using var silos = await TwoSilos.Start(options: new KeyRangeOptions { MaxLatchWait = TimeSpan.FromMilliseconds(100) });
+        silos.Log.Stall();
+        var first = silos.Put("first", Stop);
+        await silos.Log.Stalled.WaitAsync(TwoSilos.Timeout, Stop);
+
+        var latched = silos.Grains.GetGrain<IKeyspaceGrain>(KeyRangeGrainKey.OfKeyspace(TwoSilos.Term))
+            .Put(new PutRequest { Key = ByteString.CopyFromUtf8("latched") }, Caller.Server, Stop).AsTask();
+
+        var failure = await Assert.ThrowsAsync<EtcdException>(() => latched.WaitAsync(TwoSilos.Timeout, Stop));
+        Assert.Equal((EtcdError.Timeout, false), (failure.Error, failure.OutcomeUnknown));
+        silos.Log.Resume();
+        await first;
+        await silos.Put("last", Stop);
+        Assert.Equal(["first", "last"], await silos.Keys());
+    }
 
     [Fact]
     public async Task A_compaction_outlasts_the_response_timeout_of_other_calls()
