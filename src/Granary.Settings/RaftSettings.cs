@@ -21,8 +21,13 @@ internal sealed record RaftSettings
 
     public bool ChecksReconfiguration { get; init; } = true;
 
-    /// <summary>The source of a snapshot keeps four times as much, which must not exceed a third of the heap.</summary>
-    public long LogBytes { get; init; } = Math.Min(RaftEngineOptions.DefaultLogBytes, GC.GetGCMemoryInfo().TotalAvailableMemoryBytes / 12);
+    public long LogBytes { get; init; } = DefaultLogBytes;
+
+    /// <summary>What the source of a snapshot keeps. A short log does not lower it, because transfers would then never end.</summary>
+    public long TransferLogBytes => 4 * Math.Max(LogBytes, DefaultLogBytes);
+
+    // Four times as much must not exceed a third of the heap.
+    private static long DefaultLogBytes => Math.Min(RaftEngineOptions.DefaultLogBytes, GC.GetGCMemoryInfo().TotalAvailableMemoryBytes / 12);
 
     public long? WitnessLogBytes { get; init; }
 

@@ -25,6 +25,7 @@ internal static class RaftEngineSettings
         ForcesNewCluster = options.Raft.ForcesNewCluster,
         ChecksReconfiguration = options.Raft.ChecksReconfiguration,
         LogBytes = options.Raft.LogBytes,
+        TransferLogBytes = options.Raft.TransferLogBytes,
         WitnessLogBytes = options.Raft.WitnessLogBytes ?? 4 * Math.Max(options.Raft.LogBytes, RaftEngineOptions.DefaultLogBytes),
     };
 }

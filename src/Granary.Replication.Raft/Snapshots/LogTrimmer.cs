@@ -9,13 +9,12 @@ namespace Granary.Replication.Raft.Snapshots;
 
 /// <summary>Discards from memory the entries that neither this member nor a lagging one needs, and from the journal those that the replica has flushed.</summary>
 /// <remarks>
-/// Entries for a lagging member are kept up to a limit. It is higher during a snapshot transfer, which would otherwise repeat.
+/// Entries for a lagging member are kept up to a limit. It is higher from the start of a snapshot transfer until the receiver has
+/// caught up, because the transfer would otherwise repeat.
 /// A witness has no snapshot to offer instead, so it also keeps every entry that too few full voters have; see <see cref="WitnessLogs"/>.
 /// </remarks>
 internal sealed class LogTrimmer(RaftEngineOptions options, RaftLog log, LeaderNews news, StoredReplica stored, ReplicaSender sender)
 {
-    private const int ExtendedLimit = 4;
-
     // Short, so that most entries are garbage before they reach the oldest generation.
     private static readonly TimeSpan Interval = TimeSpan.FromMilliseconds(100);
 
@@ -25,7 +24,7 @@ internal sealed class LogTrimmer(RaftEngineOptions options, RaftLog log, LeaderN
     // What a witness keeps by choice, as for a learner, stays well below the size at which it warns.
     private long UsualLimit => Math.Min(options.LogBytes, options.IsWitness ? options.WitnessLogBytes / 4 : long.MaxValue);
 
-    private long Limit => UsualLimit * (sender.IsInUse ? ExtendedLimit : 1);
+    private long Limit => sender.IsInUse ? options.TransferLogBytes : UsualLimit;
 
     public void RequestFlush() => Volatile.Write(ref _isFlushRequested, true);
 
@@ -34,6 +33,11 @@ internal sealed class LogTrimmer(RaftEngineOptions options, RaftLog log, LeaderN
         using var timer = new PeriodicTimer(Interval);
         while (await timer.WaitForNextTickAsync(stopping))
         {
+            if (news.Publication.ReplicatedIndex >= log.Base.Index && log.SizeBytes <= UsualLimit)
+            {
+                sender.OnAllCaughtUp();
+            }
+
             var applied = options.IsWitness ? long.MaxValue : stored.Replica?.State.AppliedIndex ?? StoredReplica.Nothing;
             _bytesSinceCheckpoint += Trim(log, news.Publication, applied, Limit, options.IsWitness);
             if (Interlocked.Exchange(ref _isFlushRequested, false) || _bytesSinceCheckpoint > UsualLimit / 2)

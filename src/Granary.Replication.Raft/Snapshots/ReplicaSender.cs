@@ -21,6 +21,9 @@ internal sealed class ReplicaSender(StoredReplica stored) : IDisposable
     /// <summary>Whether a member is receiving a copy, or may still be catching up after one.</summary>
     public bool IsInUse => _used.IsWithin(IdleTimeout);
 
+    /// <summary>Reports that the log continues from every member's, which holds until the next request for a chunk.</summary>
+    public void OnAllCaughtUp() => _used.Forget();
+
     /// <summary>Returns a chunk, or null if this member has no replica that is new enough, or no longer has the transfer.</summary>
     public Task<Chunk?> Read(ulong receiver, ChunkRequest request) =>
         Task.Factory.StartNew(() => Next(receiver, request), CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default);

@@ -60,6 +60,9 @@ public sealed record RaftEngineOptions
     /// <summary>How much of the log is kept for a lagging member.</summary>
     public long LogBytes { get; init; } = DefaultLogBytes;
 
+    /// <summary>How much of the log is kept for a member that receives a snapshot from this one.</summary>
+    public long TransferLogBytes { get; init; } = 4 * DefaultLogBytes;
+
     /// <summary>On a witness, the size of its log at which the cluster rejects writes.</summary>
     public long WitnessLogBytes { get; init; } = 4 * DefaultLogBytes;
 }

@@ -36,6 +36,33 @@ public sealed class RaftCatchUpTests : RaftTest
     }
 
     [Fact]
+    public async Task One_snapshot_suffices_although_many_times_the_log_is_written_during_its_transfer()
+    {
+        var group = await Found(3, "--raft-log-bytes=200000");
+        var leader = await group.AwaitLeader(Generous, Stop);
+        var lagging = AnyBut(group, leader);
+        group.PeerWireOf(lagging).Set(TcpProxy.Wire.Cut);
+        await WriteMebibytes(leader, "large", 64);
+        var paused = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
+        lagging.OnLogLine = line =>
+        {
+            if (!paused.Task.IsCompleted && line.Contains("Receiving a snapshot", StringComparison.Ordinal))
+            {
+                Signals.Send(lagging.ProcessId, Signals.StandStill);
+                paused.SetResult();
+            }
+        };
+
+        group.PeerWireOf(lagging).Set(TcpProxy.Wire.Whole);
+        await paused.Task.WaitAsync(Generous, Stop);
+        await WriteMebibytes(leader, "meanwhile", 16);
+        Signals.Send(lagging.ProcessId, Signals.Continue);
+
+        await AssertEqualReplicas(group.Servers);
+        Assert.Equal(1, lagging.Log.Split("Loaded the snapshot").Length - 1);
+    }
+
+    [Fact]
     public async Task Across_a_snapshot_a_watch_resumes_from_history_or_is_canceled_as_compacted()
     {
         var group = await Found(3, SmallLog);
