@@ -54,6 +54,24 @@ public sealed class QuotaTests : GroupTest
         Assert.Empty(await Etcdctl(informed, "alarm", "list"));
     }
 
+    [Fact]
+    [Trait(Tier.Name, Tier.Full)]
+    public async Task A_founder_with_a_small_quota_raises_no_alarm_before_the_other_voters_have_started()
+    {
+        var group = Own(new RaftGroup(Product.Granary, "--election-timeout=3000", Quota));
+        var founders = group.Prepare(3);
+        var (small, witness, late) = (founders[0], founders[1], founders[2]);
+        small.Flags[small.Flags.IndexOf(Quota)] = "--quota-backend-bytes=2MiB";
+        witness.Flags.Add("--witness");
+        await Task.WhenAll(small.StartAgain(Stop), witness.StartAgain(Stop));
+
+        var rejected = await Assert.ThrowsAsync<RpcException>(() => WriteMebibytes(small, "early", 20));
+        Assert.Equal(StatusCode.ResourceExhausted, rejected.StatusCode);
+        await late.StartAgain(Stop);
+
+        await WriteMebibytes(small, "later", 1);
+    }
+
     [Theory]
     [InlineData("2MiB")]
     [InlineData("-1")]

@@ -53,28 +53,24 @@ internal sealed class ClusterQuota(
         {
             lock (_gate)
             {
-                return members.Version < ClusterVersion.RangesAndLimits || OtherVoters.All(voter => _reported.ContainsKey(voter.Id));
+                // A member has no name before its first start.
+                return OtherVoters.All(voter => voter.Name.Length > 0 && (!CanReport(voter) || _reported.ContainsKey(voter.Id)));
             }
         }
     }
 
-    // A member without a silo is a witness or has never started.
-    private IEnumerable<RegisteredMember> OtherVoters =>
-        members.LastKnown.Where(member => member.Id != local.Id && !member.IsLearner && member.Silo.Length > 0);
+    private IEnumerable<RegisteredMember> OtherVoters => members.LastKnown.Where(member => member.Id != local.Id && !member.IsLearner);
 
-    /// <summary>Asks the voters whose current process has not reported its quota. A voter that is down delays that by a second.</summary>
-    public Task Refresh()
+    /// <summary>Learns the quotas of all voters that are up, including those that have only just started.</summary>
+    /// <exception cref="Mvcc.Errors.EtcdException">The current members are not known.</exception>
+    public async Task Refresh()
     {
-        lock (_gate)
+        if (leadership.IsCluster && !IsComplete)
         {
-            if (_asking.IsCompleted && members.Version >= ClusterVersion.RangesAndLimits)
-            {
-                var unknown = OtherVoters.Where(voter => _reported.GetValueOrDefault(voter.Id).Silo != voter.Silo).ToList();
-                _asking = Task.WhenAll(unknown.Select(Fetch));
-            }
-
-            return _asking;
+            await members.List(mustBeCurrent: true);
         }
+
+        await AskUnknown();
     }
 
     protected override async Task ExecuteAsync(CancellationToken stoppingToken)
@@ -82,11 +78,29 @@ internal sealed class ClusterQuota(
         using var timer = new PeriodicTimer(Interval, options.Time);
         while (await timer.WaitForNextTickAsync(stoppingToken))
         {
-            await Refresh().WaitAsync(stoppingToken);
+            await AskUnknown().WaitAsync(stoppingToken);
         }
     }
 
+    // A witness has no silo. The cluster version is no guide, because it rises only some time after the last founder has started.
+    private static bool CanReport(RegisteredMember voter) => voter.Silo.Length > 0 && voter.MaxVersion >= ClusterVersion.RangesAndLimits;
+
     private static long Larger(long first, long second) => first < 0 || second < 0 ? -1 : Math.Max(first, second);
+
+    // Asks the voters whose current process has not reported its quota. A voter that is down delays that by a second.
+    private Task AskUnknown()
+    {
+        lock (_gate)
+        {
+            if (_asking.IsCompleted)
+            {
+                var unknown = OtherVoters.Where(voter => CanReport(voter) && _reported.GetValueOrDefault(voter.Id).Silo != voter.Silo);
+                _asking = Task.WhenAll(unknown.ToList().Select(Fetch));
+            }
+
+            return _asking;
+        }
+    }
 
     private async Task Fetch(RegisteredMember voter)
     {
