@@ -113,7 +113,7 @@ internal sealed class KeyspaceGrain(
 
     public async ValueTask<long> Fence(Caller caller)
     {
-        await log.Fence(caller.Origin!);
+        await log.Fence(caller.Origin ?? throw new ArgumentException("A fence needs an origin.", nameof(caller)));
         return replica.State.AppliedIndex;
     }
 

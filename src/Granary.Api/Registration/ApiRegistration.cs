@@ -47,6 +47,7 @@ internal static class ApiRegistration
         services.AddSingleton<LeaderConnection>();
         services.AddSingleton<LeaderResponses>();
         services.AddSingleton<ReadBarrier>();
+        services.AddSingleton<LogProbe>();
         services.AddSingleton<LeaderCalls>();
         services.AddSingleton<Keyspace>();
         services.AddSingleton<Alarms>();

@@ -12,7 +12,7 @@ namespace Granary.Api.Routing;
 
 /// <summary>
 /// Makes the calls that need the leader: it finds the leader, confirms leadership for linearizable reads, and times out if the leader does not respond.
-/// A server with its own log is always the leader, so nothing here waits.
+/// A server with its own log is always the leader.
 /// </summary>
 internal sealed class LeaderCalls(
     ILeadership leadership, LeaderConnection connection, LeaderResponses responses, Replica replica, GrainRouter router,

@@ -9,10 +9,12 @@ namespace Granary.Api.Routing;
 
 /// <summary>Waits for the responses of the leader's grains, and distinguishes a lost response from a slow one.</summary>
 /// <remarks>
-/// A slow call, such as a large deletion, may continue for as long as its leader remains the leader. A response counts as lost only if
-/// the write is already in this member's replica, or if <see cref="LeaderConnection"/> has seen a recent failure.
+/// A slow call, such as a large deletion, may continue for as long as its leader remains the leader and its log makes progress.
+/// A response counts as lost only if the write is already in this member's replica, or if <see cref="LeaderConnection"/> has seen a recent
+/// failure.
 /// </remarks>
-internal sealed class LeaderResponses(ILeadership leadership, LeaderConnection connection, Replica replica, ApiOptions options)
+internal sealed class LeaderResponses(
+    ILeadership leadership, LeaderConnection connection, Replica replica, ApiOptions options, LogProbe? log = null)
 {
     private const int ChecksPerTimeout = 10;
 
@@ -51,7 +53,7 @@ internal sealed class LeaderResponses(ILeadership leadership, LeaderConnection c
     /// <exception cref="EtcdException">The call was rejected, or its outcome is unknown because no response is to be expected.</exception>
     public ValueTask<T> Wait<T>(Leader leader, ValueTask<T> call, WriteAttempt? write, CancellationToken over)
     {
-        if (!leadership.IsCluster || call.IsCompletedSuccessfully)
+        if (call.IsCompletedSuccessfully)
         {
             return call;
         }
@@ -92,7 +94,8 @@ internal sealed class LeaderResponses(ILeadership leadership, LeaderConnection c
         for (var checks = 1; !await Completes(call, over); checks++)
         {
             var isLeaderGone = checks % ChecksPerTimeout == 0 && !(ReferenceEquals(leadership.Leader, leader) && leadership.IsLeaderAlive);
-            if (over.IsCancellationRequested || isLeaderGone || (write is { } attempt && IsLost(leader, attempt, checks * CheckInterval)))
+            var isLost = write is { } attempt && IsLost(leader, attempt, checks * CheckInterval);
+            if (over.IsCancellationRequested || isLeaderGone || isLost || (checks >= ChecksPerTimeout && log?.IsStalled(leader) is true))
             {
                 throw UnknownOutcome();
             }

@@ -28,7 +28,8 @@ public sealed class PostgresLagTests : GroupTest
 
         bool HasLoaded() => lagging.Log.Contains("Loaded the base snapshot", StringComparison.Ordinal);
 
-        async Task<long> Index(string function) => (long)(await group.Database.Execute($"SELECT {function}(index) FROM granary.log", Stop))!;
+        async Task<long> Index(string function) =>
+            (long)(await group.Database.Execute($"SELECT {function}(index) FROM granary.log", Stop))!;
 
         async Task<bool> IsDropped()
         {
