@@ -79,8 +79,15 @@ public sealed class AvailabilityCheckerTests
         Assert.False(IsJustified(Failed(21, text, code), Of("a", Down, 0, 30)));
 
     [Fact]
-    public void A_lack_of_space_is_justified_by_a_model_above_the_quota() => Assert.Empty(new AvailabilityChecker(
-        new History([Failed(21, "etcdserver: mvcc: database space exceeded")], [], [], []), new Health([], 1), hasExceededQuota: true).Violations());
+    public void A_lack_of_space_is_justified_by_a_model_above_the_quota_or_by_a_quota_that_is_still_unknown()
+    {
+        var history = new History([Failed(21, "etcdserver: mvcc: database space exceeded")], [], [], []);
+        var (healthy, restarting) = (new Health([], spareVoters: 1), new Health([Of("b", Down, 0, 19)], spareVoters: 1));
+        Assert.Empty(new AvailabilityChecker(history, healthy, hasExceededQuota: true).Violations());
+        Assert.Empty(new AvailabilityChecker(history, restarting) { SmallQuotaVoter = "a" }.Violations());
+        Assert.NotEmpty(new AvailabilityChecker(history, restarting) { SmallQuotaVoter = "c" }.Violations());
+        Assert.NotEmpty(new AvailabilityChecker(history, healthy) { SmallQuotaVoter = "a" }.Violations());
+    }
 
     [Fact]
     public void A_read_replica_costs_no_quorum()
@@ -132,7 +139,10 @@ public sealed class AvailabilityCheckerTests
     private static Watcher Watching(double until) => new("the watcher", 1, []) { Member = "a", Closed = TimeSpan.FromSeconds(until) };
 
     private static Call Written(double start, double end) =>
-        new(1, new Operation.Write(["k"], "v"), TimeSpan.FromSeconds(start), TimeSpan.FromSeconds(end), new Answer(2, true, [])) { Member = "a" };
+        new(1, new Operation.Write(["k"], "v"), TimeSpan.FromSeconds(start), TimeSpan.FromSeconds(end), new Answer(2, true, []))
+        {
+            Member = "a",
+        };
 
     private static Outage Of(string member, OutageKind kind, double start, double end) =>
         new(member, kind, TimeSpan.FromSeconds(start), TimeSpan.FromSeconds(end));

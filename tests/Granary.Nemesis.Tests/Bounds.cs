@@ -18,6 +18,9 @@ internal static class Bounds
     /// <summary>A member exits within this time after SIGTERM.</summary>
     public static readonly TimeSpan Shutdown = TimeSpan.FromSeconds(20);
 
+    /// <summary>The members that were down are ready within this time, even if they have to be replaced or to load a snapshot.</summary>
+    public static readonly TimeSpan Restart = TimeSpan.FromSeconds(60);
+
     /// <summary>After a fault, the cluster accepts writes, and its members agree, within this time.</summary>
     public static readonly TimeSpan Convergence = TimeSpan.FromSeconds(30);
 }

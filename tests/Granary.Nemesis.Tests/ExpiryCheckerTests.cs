@@ -16,11 +16,12 @@ public sealed class ExpiryCheckerTests
     public void A_renewal_restarts_it() => Assert.False(IsLate([.. Writes(), At(20, Renewal)]));
 
     [Fact]
-    public void A_new_leader_restarts_it() =>
-        Assert.False(IsLate(Writes().Select(static call => call with { Answer = call.Answer! with { Term = 1 + (ulong)(call.End.Seconds / 14) } })));
+    public void A_new_leader_restarts_it() => Assert.False(IsLate(
+        Writes().Select(static call => call with { Answer = call.Answer! with { Term = 1 + (ulong)(call.End.Seconds / 14) } })));
 
     [Fact]
-    public void The_time_without_writes_does_not_count() => Assert.False(IsLate(Writes().Where(static call => call.End.Seconds is < 14 or > 17)));
+    public void The_time_without_writes_does_not_count() =>
+        Assert.False(IsLate(Writes().Where(static call => call.End.Seconds is < 14 or > 17)));
 
     [Fact]
     public void It_waits_for_a_full_disk() => Assert.False(IsLate(Writes(), At(OutageKind.DiskFull, 14)));

@@ -17,7 +17,8 @@ internal sealed class FinalChecks(Scenario scenario, Testbed testbed, Workload w
     {
         await Await("every lease expires", async () => (await Call(Members[0], ListLeases)).Leases.Count == 0);
         Answer? last = null;
-        await Await("all keys are read", async () => (last = await workload.Recorder.Do(new Caller(0), new Operation.Read(null), 0)) is not null);
+        var everything = new Operation.Read(Key: null);
+        await Await("all keys are read", async () => (last = await workload.Recorder.Do(new Caller(0), everything, 0)) is not null);
         await workload.Watchers.AwaitRevision(last!.Revision, stop);
         await workload.Watchers.ReadHistory(last.Revision, stop);
         return last;
@@ -51,6 +52,8 @@ internal sealed class FinalChecks(Scenario scenario, Testbed testbed, Workload w
         }
     }
 
+    private static Maintenance.MaintenanceClient MaintenanceOf(ChannelBase channel) => new(channel);
+
     private async Task<(uint Hash, long Revision, long Compacted)> AwaitOneHash()
     {
         (uint, long, long)[] hashes = [];
@@ -74,7 +77,7 @@ internal sealed class FinalChecks(Scenario scenario, Testbed testbed, Workload w
             $"the size in use at {member.Endpoint} returns to the model's {model} bytes",
             async () =>
             {
-                var status = await Call(member, static (channel, options) => new Maintenance.MaintenanceClient(channel).StatusAsync(new(), options));
+                var status = await Call(member, static (channel, options) => MaintenanceOf(channel).StatusAsync(new(), options));
                 reported = status.DbSizeInUse;
                 return Math.Abs(reported - model) <= tolerance;
             },
@@ -85,21 +88,21 @@ internal sealed class FinalChecks(Scenario scenario, Testbed testbed, Workload w
     {
         if (workload.Size.PeakBytes <= scenario.QuotaBytes)
         {
-            await Await(
-                "no alarm is active",
-                async () => (await Call(Members[0], static (channel, options) => new Maintenance.MaintenanceClient(channel).AlarmAsync(new(), options)))
-                    .Alarms.Count == 0);
+            await Await("no alarm is active", async () => (await Call(Members[0], ListAlarms)).Alarms.Count == 0);
         }
+
+        static AsyncUnaryCall<AlarmResponse> ListAlarms(ChannelBase channel, CallOptions options) =>
+            MaintenanceOf(channel).AlarmAsync(new AlarmRequest(), options);
     }
 
     private async Task CheckBackup(long revision, (uint Hash, long Revision, long Compacted) expected)
     {
         await using var restored = Server.NotStarted(Product.Granary, "--engine=embedded");
-        string[] command = ["backup", "restore", testbed.Settings.BackupUrl, $"--data-dir={restored.DataDirectory}", $"--to-revision={revision}"];
+        string[] options = [$"--data-dir={restored.DataDirectory}", $"--to-revision={revision}", "--auth-disabled"];
         Tool? run = null;
         await Await(
             "the backup has the last revision",
-            async () => (run = await Tool.Granary(stop, [.. command, "--auth-disabled"])).ExitCode == 0,
+            async () => (run = await Tool.Granary(stop, ["backup", "restore", testbed.Settings.BackupUrl, .. options])).ExitCode == 0,
             () => run!.All);
         await restored.StartAgain(stop);
 
@@ -124,7 +127,7 @@ internal sealed class FinalChecks(Scenario scenario, Testbed testbed, Workload w
 
     private async Task<(uint Hash, long Revision, long Compacted)> HashOf(Server server, Logins logins)
     {
-        var response = await Call(server, static (channel, options) => new Maintenance.MaintenanceClient(channel).HashKVAsync(new(), options), logins);
+        var response = await Call(server, static (channel, options) => MaintenanceOf(channel).HashKVAsync(new(), options), logins);
         return (response.Hash, response.Header.Revision, response.CompactRevision);
     }
 

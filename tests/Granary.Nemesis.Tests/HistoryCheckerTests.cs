@@ -104,7 +104,8 @@ public sealed class HistoryCheckerTests
     public void A_value_of_nobody_is_found() => Finds("nobody has written", Kept with { Log = [.. Kept.Log, new Change(12, "x", "x", null)], Final = [.. Kept.Final, new Pair("x", "x", 12)] });
 
     [Fact]
-    public void A_deletion_of_nobody_is_found() => Finds("no call has deleted", Kept with { Log = [.. Kept.Log, new Change(12, "a", null, "2")], Final = [new Pair("lock/1b", "", 10)] });
+    public void A_deletion_without_a_call_is_found() => Finds(
+        "no call has deleted", Kept with { Log = [.. Kept.Log, new Change(12, "a", null, "2")], Final = [new Pair("lock/1b", "", 10)] });
 
     [Fact]
     public void A_revision_that_is_missing_is_found() =>
@@ -151,7 +152,8 @@ public sealed class HistoryCheckerTests
     public void A_gap_in_a_watch_is_found() => Finds("where the log has", Watched([[Kept.Log[0]], [Kept.Log[3]]]));
 
     [Fact]
-    public void A_repeated_event_is_found() => Finds("where the log has", Watched([[Kept.Log[0]], [Kept.Log[0]], [Kept.Log[1], Kept.Log[2]]]));
+    public void A_repeated_event_is_found() =>
+        Finds("where the log has", Watched([[Kept.Log[0]], [Kept.Log[0]], [Kept.Log[1], Kept.Log[2]]]));
 
     [Fact]
     public void A_revision_in_two_responses_is_found() => Finds("in parts", Watched([[Kept.Log[0]], [Kept.Log[1]], [Kept.Log[2]]]));
@@ -232,7 +234,8 @@ public sealed class HistoryCheckerTests
     }
 
     [Fact]
-    public void A_key_that_outlives_a_revocation_is_found() => Finds("outlived the revocation", With(At(12, 13, new Operation.Revoke(7), Yes(6))));
+    public void A_key_that_outlives_a_revocation_is_found() =>
+        Finds("outlived the revocation", With(At(12, 13, new Operation.Revoke(7), Yes(6))));
 
     [Fact]
     public void Auto_compaction_may_remove_only_the_history_before_its_retention()

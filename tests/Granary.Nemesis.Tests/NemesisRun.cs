@@ -68,7 +68,12 @@ internal sealed class NemesisRun(Scenario scenario, CancellationToken stop)
         if (!scenario.Has(Feature.LastRelease))
         {
             var health = new Health(outages.Outages, scenario.SpareVoters, [.. testbed.ReadReplicas.Select(static one => one.Endpoint)]);
-            Journal.Report(new AvailabilityChecker(history, health, workload.Size.PeakBytes > scenario.QuotaBytes).Violations());
+            var small = testbed.FullVoters.Where((_, index) => testbed.Settings.HasTooSmallQuota(index)).FirstOrDefault();
+            var availability = new AvailabilityChecker(history, health, hasExceededQuota: workload.Size.PeakBytes > scenario.QuotaBytes)
+            {
+                SmallQuotaVoter = small?.Endpoint,
+            };
+            Journal.Report(availability.Violations());
             Journal.Report(ExpiryChecker.Violations(history, health, restartsLeases: scenario.Engine == Engine.Embedded));
         }
 
@@ -97,8 +102,9 @@ internal sealed class NemesisRun(Scenario scenario, CancellationToken stop)
         Task AwaitWrites()
         {
             var target = workload.Recorder.AcknowledgedWrites + WritesBetween;
-            return Eventually.Holds(
-                "the cluster accepts writes", () => Task.FromResult(workload.Recorder.AcknowledgedWrites >= target), Bounds.Convergence, stop);
+            return Eventually.Holds("the cluster accepts writes", IsReached, Bounds.Convergence, stop);
+
+            Task<bool> IsReached() => Task.FromResult(workload.Recorder.AcknowledgedWrites >= target);
         }
     }
 
@@ -111,7 +117,7 @@ internal sealed class NemesisRun(Scenario scenario, CancellationToken stop)
             await Task.Delay(100, ending).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
 
-        Journal.Record($"the most anonymous memory of a member with a small heap: {peak >> 20} MiB");
+        Journal.Record(peak == 0 ? "memory is not limited" : $"the most anonymous memory of a member: {peak >> 20} MiB");
         Journal.Report(peak > Bounds.MemoryBytes ? [$"a member has used {peak >> 20} MiB of memory"] : []);
 
         static long AnonymousBytes(Server server)
@@ -134,8 +140,9 @@ internal sealed class NemesisRun(Scenario scenario, CancellationToken stop)
         Reached.UnionWith(injector.Overlaps > 0 ? [RarePath.OverlappingFaults] : []);
         outages.Outages.OrderBy(static outage => outage.Start).ToList().ForEach(outage => Journal.Record($"{outage}"));
         var errors = history.Calls.Select(static call => call.Failure).OfType<Failure>().CountBy(static failure => failure.Kind);
-        Statistics = $"{Journal.Now.TotalSeconds:F0} s, {injector.Count} faults, {history.Calls.Count} calls, {history.Log.Count} events; " +
-            $"errors: {string.Join(", ", errors.Select(static kind => $"{kind.Value} {kind.Key}"))}; reached: {string.Join(", ", Reached.Order())}";
+        Statistics = $"{Journal.Now.TotalSeconds:F0} s, {injector.Count} faults, {history.Calls.Count} calls, " +
+            $"{history.Log.Count} events; errors: {string.Join(", ", errors.Select(static kind => $"{kind.Value} {kind.Key}"))}; " +
+            $"reached: {string.Join(", ", Reached.Order())}";
     }
 
     // Returns whether the stage has completed.

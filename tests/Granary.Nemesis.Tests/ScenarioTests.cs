@@ -22,6 +22,24 @@ public sealed class ScenarioTests
         Assert.All(Enum.GetValues<Feature>(), feature => Assert.Contains(scenarios, scenario => scenario.Has(feature)));
     }
 
+    // A change of the draw gives the seeds other scenarios. Choose new seeds if this fails.
+    [Fact]
+    public void The_fixed_seeds_cover_every_engine_and_the_combinations_that_have_stopped_a_cluster()
+    {
+        var scenarios = Array.ConvertAll(SwarmTests.FixedSeeds, Swarm.Draw);
+        Assert.Equal(Enum.GetValues<Engine>(), scenarios.Select(static one => one.Engine).Distinct().Order());
+        Assert.Contains(scenarios, static one => one.Has(Feature.TightQuota) && one.Has(Feature.SteadyOverwrites));
+        Assert.Contains(scenarios, static one => one.Has(Feature.TightQuota) && one.Has(Fault.FollowerNeedsSnapshot));
+        Assert.Contains(scenarios, static one => one.Has(Feature.UnequalSettings) && one.ReadReplicas > 0);
+        Assert.Contains(scenarios, static one => one.Has(Feature.SmallHeap) && one.Has(Feature.ManyWatchers));
+        Assert.Contains(scenarios, static one => one.Has(Feature.RequireLeader) && one.Has(Fault.LeaderKilled) && one.Voters > 1);
+        Assert.Contains(scenarios, static one => one.Has(Fault.ConnectionsHalfOpen));
+        Assert.Contains(scenarios, static one => one.Has(Fault.AllDisksSlow));
+
+        // These would need loop devices, and the build of a release.
+        Assert.DoesNotContain(scenarios, static one => one.Has(Feature.PowerCuts) || one.Has(Feature.LastRelease));
+    }
+
     [Fact]
     public void A_value_decodes_to_its_name_only_if_every_byte_is_intact()
     {

@@ -9,9 +9,10 @@ namespace Granary.Nemesis.Tests;
 public sealed class SwarmTests
 {
     /// <summary><see cref="ScenarioTests"/> states what these cover together.</summary>
-    internal static readonly int[] FixedSeeds = [1, 2, 3, 4];
+    internal static readonly int[] FixedSeeds = [2998, 67, 1305, 1233];
 
     private const string SeedVariable = "GRANARY_NEMESIS_SEED";
+    private const int MaxFurtherScenarios = 10;
     private const int ShownViolations = 12;
     private const int ShownCharacters = 400;
 
@@ -45,7 +46,8 @@ public sealed class SwarmTests
         // A selection may rule a path out. Otherwise the run continues with the scenarios that are likely to reach the missing ones.
         if (pattern.Length == 0)
         {
-            await RunAll(scenarios.Skip(count).Where(one => Missing().Any(path => RarePaths.IsLikely(path, one))).Take(10).TakeWhile(_ => Missing().Any()));
+            var further = scenarios.Skip(count).TakeWhile(_ => Missing().Any());
+            await RunAll(further.Where(one => Missing().Any(path => RarePaths.IsLikely(path, one))).Take(MaxFurtherScenarios));
             _output.WriteLine($"scenarios that reached each path: {string.Join(", ", _reached)}");
             Assert.True(_failures.IsEmpty, string.Join('\n', _failures));
             Assert.Empty(Missing());
@@ -68,7 +70,8 @@ public sealed class SwarmTests
         var violations = run.Journal.Violations;
         _output.WriteLine($"seed {scenario.Seed}: {violations.Count} violations; {run.Statistics}");
         run.Reached.ToList().ForEach(path => _reached.AddOrUpdate(path, 1, static (_, count) => count + 1));
-        var report = Path.Combine(Directory.CreateDirectory(Path.Combine(Repository.Root, "artifacts", "nemesis")).FullName, $"{scenario.Seed}.log");
+        var reports = Directory.CreateDirectory(Path.Combine(Repository.Root, "artifacts", "nemesis"));
+        var report = Path.Combine(reports.FullName, $"{scenario.Seed}.log");
         await File.WriteAllLinesAsync(report, [$"{scenario}", .. run.Journal.Entries, .. violations, run.Logs], cancellationToken);
         if (violations.Count == 0)
         {

@@ -57,15 +57,29 @@ public abstract class MemberGroup : IAsyncDisposable
     /// <returns>An action that ends only this partition.</returns>
     public Action Partition(Server server, IEnumerable<Server> others)
     {
-        List<(TcpProxy Wire, int Client)> silenced = [];
-        foreach (var other in others.Where(static other => other.IsRunning))
+        var running = others.Where(static other => other.IsRunning).ToList();
+        var silenced = running.ConvertAll(other => (Wire: PeerWireOf(other), Client: server.ProcessId));
+        var own = PeerWireOf(server);
+        if (running is [var one])
         {
-            silenced.Add((PeerWireOf(other), server.ProcessId));
-            silenced.Add((PeerWireOf(server), other.ProcessId));
+            silenced.Add((own, one.ProcessId));
+        }
+        else
+        {
+            // Finding the process of each new connection is slow.
+            own.Set(TcpProxy.Wire.Silent);
         }
 
         silenced.ForEach(static link => link.Wire.Silence(link.Client));
-        return () => silenced.ForEach(static link => link.Wire.EndSilence(link.Client));
+        return () =>
+        {
+            silenced.ForEach(static link => link.Wire.EndSilence(link.Client));
+            if (running.Count != 1)
+            {
+                own.Set(TcpProxy.Wire.Cut);
+                own.Set(TcpProxy.Wire.Whole);
+            }
+        };
     }
 
     /// <summary>Resets one running member's end of its connections with another, whose end stays open and silent.</summary>

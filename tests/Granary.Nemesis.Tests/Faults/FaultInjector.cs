@@ -62,8 +62,10 @@ internal sealed class FaultInjector(Testbed testbed, OutageRecorder outages, Wor
         if (Group.Servers.Any(static server => !server.IsRunning))
         {
             journal.Record("restarting members");
+            var start = journal.Now;
             await Group.Mend(cancellationToken);
             journal.Record("all members are ready");
+            journal.Report(journal.Now - start > Bounds.Restart ? [$"the restart of members took from {start} to {journal.Now}"] : []);
         }
     }
 

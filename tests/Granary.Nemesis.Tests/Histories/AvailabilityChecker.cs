@@ -14,7 +14,11 @@ internal sealed class AvailabilityChecker(History history, Health health, bool h
     // A member refuses a call that requires a leader only after three election timeouts without one.
     private static readonly TimeSpan WithoutLeader = TimeSpan.FromSeconds(2);
 
-    private readonly List<Call> _writes = [.. history.Calls.Where(static call => call is { Operation: Operation.Write, Answer.HasSucceeded: true })];
+    private readonly List<Call> _writes =
+        [.. history.Calls.Where(static call => call is { Operation: Operation.Write, Answer.HasSucceeded: true })];
+
+    /// <summary>The voter whose own quota is too small. It rejects writes until it has heard from a voter with a larger one.</summary>
+    public string? SmallQuotaVoter { get; init; }
 
     public IEnumerable<string> Violations()
     {
@@ -37,7 +41,7 @@ internal sealed class AvailabilityChecker(History history, Health health, bool h
         FailureKind.Expired => true,
         _ when health.Was(failure.Member, OutageKind.Down, call.Start, failure.Time) => true,
         FailureKind.NoLeader => MayHaveLackedLeader(failure),
-        FailureKind.NoSpace => call.Operation is not Operation.Read && (hasExceededQuota || health.WasAnyDiskFull(call.Start, failure.Time)),
+        FailureKind.NoSpace => call.Operation is not Operation.Read && MayHaveLackedSpace(call, failure),
 
         // A lock also waits for its holder.
         FailureKind.Timeout when call.Operation is Operation.Lock && failure.Code == StatusCode.DeadlineExceeded => true,
@@ -56,12 +60,17 @@ internal sealed class AvailabilityChecker(History history, Health health, bool h
 
         // A slow reader notices the end of its stream late.
         _ when health.Was(failure.Member, OutageKind.Down, watcher.Opened, failure.Time) => true,
-        FailureKind.NoLeader => MayHaveLackedLeader(failure) || (watcher.IsSlow && health.MayHaveWaited(failure.Member, watcher.Opened, failure.Time)),
+        FailureKind.NoLeader => MayHaveLackedLeader(failure)
+            || (watcher.IsSlow && health.MayHaveWaited(failure.Member, watcher.Opened, failure.Time)),
 
         // A member that does not know a token asks the leader.
         FailureKind.Timeout => watcher.Responses.Count == 0 && health.MayHaveWaited(failure.Member, failure.Time, failure.Time),
         _ => false,
     };
+
+    private bool MayHaveLackedSpace(Call call, Failure failure) => hasExceededQuota
+        || health.WasAnyDiskFull(call.Start, failure.Time)
+        || (failure.Member == SmallQuotaVoter && health.WasAny(OutageKind.Down, call.Start - Health.Recovery, failure.Time));
 
     // An election can take several rounds, so a member that has really served no write is excused too.
     private bool MayHaveLackedLeader(Failure failure) => health.MayHaveWaited(failure.Member, failure.Time, failure.Time)
@@ -78,7 +87,8 @@ internal sealed class AvailabilityChecker(History history, Health health, bool h
             {
                 if (FirstStall(watcher, acknowledged) is { } time)
                 {
-                    yield return $"a watch stalled at a healthy member: {watcher.Name} lacks revision {acknowledged.At(time - Bounds.Delivery)} at {time}";
+                    var revision = acknowledged.At(time - Bounds.Delivery);
+                    yield return $"a watch stalled at a healthy member: {watcher.Name} lacks revision {revision} at {time}";
                 }
             }
         }

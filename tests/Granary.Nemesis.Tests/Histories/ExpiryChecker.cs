@@ -28,7 +28,7 @@ internal static class ExpiryChecker
                 var from = period[0].End > abandoned ? period[0].End : abandoned;
                 if (period.FindLast(write => write.Answer!.Revision < deleted) is { } last && last.Start - from > ttl + Bounds.Expiry)
                 {
-                    yield return $"a lease outlived its TTL: the cluster served from {from}, and at {last.Start} it still had {call.Operation}";
+                    yield return $"a lease outlived its TTL: one leader served from {from} to {last.Start}, and kept {call.Operation}";
                     break;
                 }
             }

@@ -45,6 +45,6 @@ internal enum FailureKind
     /// <summary>The call required a leader.</summary>
     NoLeader,
 
-    /// <summary>An error that no fault justifies, such as for a lease that is granted twice, or a revision that was reported before.</summary>
+    /// <summary>An error that no fault justifies, such as for a lease that is granted twice, or for a revision that exists.</summary>
     Forbidden,
 }

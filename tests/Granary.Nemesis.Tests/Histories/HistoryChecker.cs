@@ -134,10 +134,12 @@ internal sealed class HistoryChecker
         var failed = deletions.Where(static call => call.Answer is null && !IsRejected(call))
             .OrderBy(static call => ((Operation.Delete)call.Operation).End is not null).ToList();
         var unexplained = _history.Log.Where(change => change.Value is null && !acknowledged.Contains(change.Revision))
-            .Where(change => !_lockKeys.Contains(change.Key) && _writes.GetValueOrDefault(change.Previous ?? "")?.Operation.UsedLease is null or 0);
+            .Where(change => !_lockKeys.Contains(change.Key))
+            .Where(change => _writes.GetValueOrDefault(change.Previous ?? "")?.Operation.UsedLease is null or 0);
         foreach (var change in unexplained.DistinctBy(static change => change.Revision))
         {
-            var cause = failed.Find(call => known.At(call.Start) < change.Revision && IsEffectOf((Operation.Delete)call.Operation, change.Revision));
+            var revision = change.Revision;
+            var cause = failed.Find(call => known.At(call.Start) < revision && IsEffectOf((Operation.Delete)call.Operation, revision));
             Require(cause is not null && failed.Remove(cause), $"no call has deleted {change}");
         }
     }
@@ -167,7 +169,9 @@ internal sealed class HistoryChecker
         {
             var revision = ((Operation.Read)call.Operation).Revision!.Value;
             Require(
-                call.Answer!.HasSucceeded ? revision >= done.At(call.Start) : revision < begun.At(call.End) || MayHaveAged(revision + 1, call),
+                call.Answer!.HasSucceeded
+                    ? revision >= done.At(call.Start)
+                    : revision < begun.At(call.End) || MayHaveAged(revision + 1, call),
                 $"compacted, or not, against what was asked for: {call}");
         }
 
@@ -177,8 +181,8 @@ internal sealed class HistoryChecker
             Require(
                 call.Answer!.HasSucceeded
                     ? revision > done.At(call.Start)
-                    : MayHaveAged(revision, call) || compactions.Any(other =>
-                        !ReferenceEquals(other, call) && other.Start < call.End && ((Operation.Compact)other.Operation).Revision >= revision),
+                    : MayHaveAged(revision, call) || compactions.Any(other => !ReferenceEquals(other, call)
+                        && other.Start < call.End && ((Operation.Compact)other.Operation).Revision >= revision),
                 $"compacted twice, or refused as if it were: {call}");
         }
 
@@ -204,11 +208,13 @@ internal sealed class HistoryChecker
             foreach (var call in name.OrderBy(static call => call.End))
             {
                 var taken = (Operation.Lock)call.Operation;
+                var contenders = _timeline.Pairs(call.Answer!.Revision, $"{taken.Name}/", $"{taken.Name}0");
                 Require(
-                    _timeline.Pairs(call.Answer!.Revision, $"{taken.Name}/", $"{taken.Name}0").MinBy(static one => one.ModRevision)?.Key == taken.Key,
+                    contenders.MinBy(static one => one.ModRevision)?.Key == taken.Key,
                     $"a lock was given to who was not the first: {call}");
                 Require(call.End >= held, $"a lock has two holders: {call}; the other, until {held}: {before}");
-                var end = unlocked[taken.Key].Where(start => start >= call.End).Concat(revoked[taken.Lease]).DefaultIfEmpty(TimeSpan.MaxValue).Min();
+                var end = unlocked[taken.Key].Where(start => start >= call.End).Concat(revoked[taken.Lease])
+                    .DefaultIfEmpty(TimeSpan.MaxValue).Min();
                 var until = proved[taken.Lease].Select(static renewal => renewal.Until).DefaultIfEmpty(TimeSpan.Zero).Max();
                 (before, held) = (call, end < until ? end : until);
             }
@@ -263,7 +269,8 @@ internal sealed class HistoryChecker
 
     private void CheckWatchers()
     {
-        var compacted = _history.Calls.Select(static call => call.Operation).OfType<Operation.Compact>().Select(static one => one.Revision).ToHashSet();
+        var compacted = _history.Calls.Select(static call => call.Operation).OfType<Operation.Compact>()
+            .Select(static one => one.Revision).ToHashSet();
         foreach (var watcher in _history.Watchers.Where(static watcher => watcher.Responses.Count > 0))
         {
             var received = watcher.Responses.SelectMany(static response => response).ToList();
@@ -275,7 +282,8 @@ internal sealed class HistoryChecker
                 $"{watcher.Name} received {received.ElementAtOrDefault(equal)} where the log has {expected.ElementAtOrDefault(equal)}");
             foreach (var (first, second) in watcher.Responses.Zip(watcher.Responses.Skip(1)))
             {
-                Require(first[^1].Revision < second[0].Revision, $"{watcher.Name} received revision {second[0].Revision} in parts, or again");
+                var revision = second[0].Revision;
+                Require(first[^1].Revision < revision, $"{watcher.Name} received revision {revision} in parts, or again");
             }
         }
 

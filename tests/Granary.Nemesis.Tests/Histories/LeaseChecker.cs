@@ -6,12 +6,14 @@ internal sealed class LeaseChecker(History history)
     private readonly Timeline _timeline = new(history.Log);
 
     // The calls that got a response, in the order of their ends.
-    private readonly List<Call> _responded = [.. history.Calls.Where(static call => call.Answer is not null).OrderBy(static call => call.End)];
+    private readonly List<Call> _responded =
+        [.. history.Calls.Where(static call => call.Answer is not null).OrderBy(static call => call.End)];
 
     public static IEnumerable<string> Violations(History history)
     {
         var checker = new LeaseChecker(history);
-        return history.Calls.GroupBy(static call => call.Operation.UsedLease).Where(static calls => calls.Key != 0).SelectMany(checker.Check);
+        return history.Calls.GroupBy(static call => call.Operation.UsedLease).Where(static calls => calls.Key != 0)
+            .SelectMany(checker.Check);
     }
 
     private static bool HasFoundNoLease(Call call) =>

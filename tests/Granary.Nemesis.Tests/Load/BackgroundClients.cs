@@ -13,7 +13,7 @@ internal sealed class BackgroundClients(Scenario scenario, CallRecorder recorder
     private const int BulkKeys = 2500;
 
     // Each write of the largest size costs hundreds of megabytes of responses.
-    private const int LargePopularValues = 3;
+    private const int LargePopularValues = 2;
 
     private static readonly Caller Caller = new(-2);
 
@@ -21,7 +21,8 @@ internal sealed class BackgroundClients(Scenario scenario, CallRecorder recorder
 
     private int OverwrittenValueBytes => Math.Max(scenario.MaxValueBytes, 16_000);
 
-    private int OverwrittenKeys => (int)(scenario.OverwrittenBytes / SizeModel.BytesOf("data-00000", Payload.Name(0, 0, OverwrittenValueBytes)));
+    private int OverwrittenKeys =>
+        (int)(scenario.OverwrittenBytes / SizeModel.BytesOf("data-00000", Payload.Name(0, 0, OverwrittenValueBytes)));
 
     /// <summary>Writes the values that are later overwritten.</summary>
     public async Task Fill(CancellationToken cancellationToken)
@@ -73,8 +74,9 @@ internal sealed class BackgroundClients(Scenario scenario, CallRecorder recorder
         }
     }
 
-    private Task Compact(int member) =>
-        size.HistoryBytes > scenario.HistoryBytes / 2 ? recorder.Do(Caller, new Operation.Compact(log.LastRevision), member) : Task.CompletedTask;
+    private Task Compact(int member) => size.HistoryBytes > scenario.HistoryBytes / 2
+        ? recorder.Do(Caller, new Operation.Compact(log.LastRevision), member)
+        : Task.CompletedTask;
 
     private async Task AbandonLease(int round, int member)
     {

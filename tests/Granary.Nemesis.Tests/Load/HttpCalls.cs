@@ -11,8 +11,8 @@ internal static class HttpCalls
         var request = new HttpRequestMessage(method, path) { Content = content };
         foreach (var entry in options.Headers ?? [])
         {
-            var (name, value) = entry.Key == "token" ? ("Authorization", $"Bearer {entry.Value}") : ($"Grpc-Metadata-{entry.Key}", entry.Value);
-            request.Headers.Add(name, value);
+            var isToken = entry.Key == "token";
+            request.Headers.Add(isToken ? "Authorization" : $"Grpc-Metadata-{entry.Key}", isToken ? $"Bearer {entry.Value}" : entry.Value);
         }
 
         return request;

@@ -12,7 +12,7 @@ internal sealed class WatchClients(
     /// <summary>The key that has many watchers.</summary>
     public const string PopularKey = "popular";
 
-    private const int ManyWatchers = 300;
+    private const int ManyWatchers = 500;
 
     private static readonly TimeSpan SlowRead = TimeSpan.FromSeconds(3);
 
@@ -139,7 +139,8 @@ internal sealed class WatchClients(
                 await Task.Delay(client.IsSlow && !_isFinishing ? SlowRead : TimeSpan.Zero, cancellationToken);
             }
         }
-        catch (Exception exception) when (exception is RpcException or OperationCanceledException && cancellationToken.IsCancellationRequested)
+        catch (Exception exception) when (cancellationToken.IsCancellationRequested
+            && exception is RpcException or OperationCanceledException)
         {
             // The run is over.
         }

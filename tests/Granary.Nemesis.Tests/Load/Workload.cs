@@ -46,7 +46,8 @@ internal sealed class Workload : IAsyncDisposable
         Watchers.Start();
         await _background.Fill(cancellationToken);
 
-        var mixed = Enumerable.Range(0, MixedClients).Select(number => new MixedClient(_scenario, CallerOf(number), Recorder, _log, administrator));
+        var mixed = Enumerable.Range(0, MixedClients)
+            .Select(number => new MixedClient(_scenario, CallerOf(number), Recorder, _log, administrator));
         _calling = Task.WhenAll(
         [
             .. mixed.Select(client => client.Run(_ending.Token)),

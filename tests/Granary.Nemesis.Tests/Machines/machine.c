@@ -73,9 +73,16 @@ int pthread_cond_clockwait(pthread_cond_t *condition, pthread_mutex_t *mutex, cl
     return real(condition, mutex, clock, &deadline);
 }
 
+// This clock has no offset.
+static int64_t raw_time(void) {
+    struct timespec now;
+    clock_gettime(CLOCK_MONOTONIC_RAW, &now);
+    return (int64_t)now.tv_sec * BILLION + now.tv_nsec;
+}
+
 static void delay_flush(void) {
-    const struct timespec step = {0, BILLION / 100};
-    for (int64_t waited = 0; waited < shared->flush_delay; waited += step.tv_nsec) nanosleep(&step, NULL);
+    const struct timespec step = {0, BILLION / 200};
+    for (int64_t start = raw_time(); raw_time() - start < shared->flush_delay;) nanosleep(&step, NULL);
 }
 
 int fsync(int file) {

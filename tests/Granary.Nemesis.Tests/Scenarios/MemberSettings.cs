@@ -62,6 +62,10 @@ internal sealed class MemberSettings(Scenario scenario, string directory)
         void AddIf(bool condition, params string[] added) => Array.ForEach(condition ? added : [], flags.Add);
     }
 
+    /// <summary>The largest quota of the voters applies, so another voter must remain while one is being replaced.</summary>
+    public bool HasTooSmallQuota(int index) =>
+        scenario.Has(UnequalSettings) && (scenario.ReadReplicas > 0 ? index == scenario.Voters : scenario.FullVoters >= 3 && index == 1);
+
     private static string NewJsonWebTokens(string directory)
     {
         using var key = ECDsa.Create(ECCurve.NamedCurves.nistP256);
@@ -74,8 +78,4 @@ internal sealed class MemberSettings(Scenario scenario, string directory)
     private bool IsOn(Feature feature) => scenario.Has(feature) && (!scenario.Has(UnequalSettings) || _random.Next(2) == 0);
 
     private bool IsWitness(int index) => scenario.Has(Witness) && index == scenario.Voters - 1;
-
-    // The largest quota of the voters applies, so another voter must remain while one is being replaced.
-    private bool HasTooSmallQuota(int index) =>
-        scenario.Has(UnequalSettings) && (scenario.ReadReplicas > 0 ? index == scenario.Voters : scenario.FullVoters >= 3 && index == 1);
 }
