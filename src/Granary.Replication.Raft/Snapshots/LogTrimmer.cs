@@ -21,6 +21,9 @@ internal sealed class LogTrimmer(RaftEngineOptions options, RaftLog log, LeaderN
     private long _bytesSinceCheckpoint;
     private bool _isFlushRequested;
 
+    // The commit index when this member started to send a snapshot; null while it sends none.
+    private long? _commitAtTransfer;
+
     // What a witness keeps by choice, as for a learner, stays well below the size at which it warns.
     private long UsualLimit => Math.Min(options.LogBytes, options.IsWitness ? options.WitnessLogBytes / 4 : long.MaxValue);
 
@@ -33,11 +36,7 @@ internal sealed class LogTrimmer(RaftEngineOptions options, RaftLog log, LeaderN
         using var timer = new PeriodicTimer(Interval);
         while (await timer.WaitForNextTickAsync(stopping))
         {
-            if (news.Publication.ReplicatedIndex >= log.Base.Index && log.SizeBytes <= UsualLimit)
-            {
-                sender.OnAllCaughtUp();
-            }
-
+            CheckForCatchUp();
             var applied = options.IsWitness ? long.MaxValue : stored.Replica?.State.AppliedIndex ?? StoredReplica.Nothing;
             _bytesSinceCheckpoint += Trim(log, news.Publication, applied, Limit, options.IsWitness);
             if (Interlocked.Exchange(ref _isFlushRequested, false) || _bytesSinceCheckpoint > UsualLimit / 2)
@@ -50,6 +49,17 @@ internal sealed class LogTrimmer(RaftEngineOptions options, RaftLog log, LeaderN
                     await log.Checkpoint(trimmed).WaitAsync(stopping);
                 }
             }
+        }
+    }
+
+    // The replicated index does not fall when a member is added, so only its progress since the transfer started includes the receiver.
+    private void CheckForCatchUp()
+    {
+        _commitAtTransfer = sender.IsInUse ? _commitAtTransfer ?? log.CommitIndex : null;
+        if (news.Publication.ReplicatedIndex > _commitAtTransfer && log.SizeBytes <= UsualLimit)
+        {
+            sender.OnAllCaughtUp();
+            _commitAtTransfer = null;
         }
     }
 

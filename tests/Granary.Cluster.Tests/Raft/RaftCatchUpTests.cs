@@ -35,13 +35,15 @@ public sealed class RaftCatchUpTests : RaftTest
         Assert.Equal(process, lagging.ProcessId);
     }
 
-    [Fact]
-    public async Task One_snapshot_suffices_although_many_times_the_log_is_written_during_its_transfer()
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task One_snapshot_suffices_although_many_times_the_log_is_written_during_its_transfer(bool isNewMember)
     {
         var group = await Found(3, "--raft-log-bytes=200000");
         var leader = await group.AwaitLeader(Generous, Stop);
-        var lagging = AnyBut(group, leader);
-        group.PeerWireOf(lagging).Set(TcpProxy.Wire.Cut);
+        var lagging = isNewMember ? group.PrepareReadReplica() : AnyBut(group, leader);
+        await lagging.Kill(Stop);
         await WriteMebibytes(leader, "large", 64);
         var paused = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
         lagging.OnLogLine = line =>
@@ -53,11 +55,12 @@ public sealed class RaftCatchUpTests : RaftTest
             }
         };
 
-        group.PeerWireOf(lagging).Set(TcpProxy.Wire.Whole);
+        var starting = lagging.StartAgain(Stop);
         await paused.Task.WaitAsync(Generous, Stop);
         await WriteMebibytes(leader, "meanwhile", 16);
         Signals.Send(lagging.ProcessId, Signals.Continue);
 
+        await starting;
         await AssertEqualReplicas(group.Servers);
         Assert.Equal(1, lagging.Log.Split("Loaded the snapshot").Length - 1);
     }
