@@ -62,6 +62,8 @@ internal sealed class CrossRangeWrites
             }
             catch (RangeMovedException)
             {
+                // The evaluation of a large deletion does not count as waiting.
+                waitsSince = write.IsTaken ? _options.Time.GetTimestamp() : waitsSince;
                 reroutes++;
             }
             catch (UsagePendingException pending)

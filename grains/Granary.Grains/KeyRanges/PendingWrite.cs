@@ -63,6 +63,8 @@ internal sealed class PendingWrite : IDisposable
 
     public ActivityContext Trace => Span?.Context ?? default;
 
+    public bool IsTaken => Volatile.Read(ref _state) == Taken;
+
     public Task<IMessage> Completion => _completion.Task;
 
     /// <summary>Whether a write that failed with an exception changed nothing, and the server must retry it.</summary>

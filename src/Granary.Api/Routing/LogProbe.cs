@@ -1,5 +1,6 @@
 using Granary.Mvcc.Auth;
 using Granary.Replication.Roles;
+using Granary.Storage.Replicas;
 using Orleans.Runtime;
 
 namespace Granary.Api.Routing;
@@ -9,15 +10,20 @@ namespace Granary.Api.Routing;
 /// A leader with a stalled disk normally loses its term, which ends its calls. A single server or a sole voter does not. The probe is a
 /// fence of a write that does not exist: it changes nothing, but completes only after the records before it are durable and applied.
 /// </remarks>
-internal sealed class LogProbe(ILeadership leadership, GrainRouter router, ApiOptions options)
+internal sealed class LogProbe(ILeadership leadership, Replica replica, GrainRouter router, ApiOptions options)
 {
     // The IDs of processes are odd. Between silos, zero would mean that the call has no origin.
     private const ulong NoProcess = 2;
 
     private readonly Lock _gate = new();
-    private (Leader? Leader, long SentAt, Task Call) _latest = (null, 0, Task.CompletedTask);
+    private Leader? _leader;
+    private Task _probe = Task.CompletedTask;
 
-    /// <summary>Returns whether a probe has waited for half the request timeout. Sends one, unless one is in flight.</summary>
+    // The replica's state when progress was last seen, and the time of that.
+    private ReplicaState? _state;
+    private long _progressAt;
+
+    /// <summary>Returns whether neither a probe nor the replica has shown progress for half the request timeout.</summary>
     public bool IsStalled(Leader leader)
     {
         // Leaders of the earliest releases have no fences.
@@ -28,21 +34,31 @@ internal sealed class LogProbe(ILeadership leadership, GrainRouter router, ApiOp
 
         lock (_gate)
         {
-            if (_latest.Call.IsCompleted || !ReferenceEquals(_latest.Leader, leader))
+            if (_probe.IsCompleted || !ReferenceEquals(_leader, leader))
             {
-                _latest = (leader, options.Time.GetTimestamp(), Task.Run(() => Send(leader)));
+                _leader = leader;
+                _probe = Task.Run(() => Send(leader));
+                _state = null;
             }
 
-            return options.Time.GetElapsedTime(_latest.SentAt) >= options.WriteTimeout / 2;
+            // The log's thread may also be busy with the cleanup of a deletion, which publishes each step.
+            var state = replica.State;
+            if (!ReferenceEquals(_state, state))
+            {
+                _state = state;
+                _progressAt = options.Time.GetTimestamp();
+            }
+
+            return options.Time.GetElapsedTime(_progressAt) >= options.WriteTimeout / 2;
         }
     }
 
-    // An error is a response too.
+    // An error is a response too. The wait is limited, because the probe or its response may be lost.
     private async Task Send(Leader leader)
     {
         RequestContext.Clear();
         var nonexistent = new WriteOrigin(NoProcess, Sequence: 1, leader.Term);
         Task fence = router.Keyspace(leader).Fence(Caller.Server with { Origin = nonexistent }).AsTask();
-        await fence.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        await fence.WaitAsync(options.WriteTimeout, options.Time).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
     }
 }
