@@ -15,6 +15,12 @@ internal sealed class LogProbe(ILeadership leadership, Replica replica, GrainRou
     // The IDs of processes are odd. Between silos, zero would mean that the call has no origin.
     private const ulong NoProcess = 2;
 
+    // The log shows no progress within one record, so it gets the time to write the largest request at this rate.
+    private const double SlowestBytesPerSecond = 1 << 20;
+
+    private readonly TimeSpan _maxSilence =
+        (options.WriteTimeout / 2) + TimeSpan.FromSeconds(options.MaxRequestBytes / SlowestBytesPerSecond);
+
     private readonly Lock _gate = new();
     private Leader? _leader;
     private Task _probe = Task.CompletedTask;
@@ -23,7 +29,7 @@ internal sealed class LogProbe(ILeadership leadership, Replica replica, GrainRou
     private ReplicaState? _state;
     private long _progressAt;
 
-    /// <summary>Returns whether neither a probe nor the replica has shown progress for half the request timeout.</summary>
+    /// <summary>Returns whether neither a probe nor the replica has shown progress for too long.</summary>
     public bool IsStalled(Leader leader)
     {
         // Leaders of the earliest releases have no fences.
@@ -49,7 +55,7 @@ internal sealed class LogProbe(ILeadership leadership, Replica replica, GrainRou
                 _progressAt = options.Time.GetTimestamp();
             }
 
-            return options.Time.GetElapsedTime(_progressAt) >= options.WriteTimeout / 2;
+            return options.Time.GetElapsedTime(_progressAt) >= _maxSilence;
         }
     }
 
@@ -59,6 +65,6 @@ internal sealed class LogProbe(ILeadership leadership, Replica replica, GrainRou
         RequestContext.Clear();
         var nonexistent = new WriteOrigin(NoProcess, Sequence: 1, leader.Term);
         Task fence = router.Keyspace(leader).Fence(Caller.Server with { Origin = nonexistent }).AsTask();
-        await fence.WaitAsync(options.WriteTimeout, options.Time).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        await fence.WaitAsync(2 * _maxSilence, options.Time).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
     }
 }
