@@ -9,6 +9,7 @@ public sealed class FullDiskTests
 {
     private const int Mebibytes = 420;
     private const int Rounds = 20;
+    private const long LogReserveBytes = 72 << 20;
 
     private static readonly TimeSpan Deadline = TimeSpan.FromSeconds(60);
 
@@ -39,10 +40,12 @@ public sealed class FullDiskTests
             // Refills the disk each time, because the server releases some of its own space.
             Task HoldsWhileFull(string what, Func<Task<bool>> condition) => Eventually.Holds(
                 what,
-                () =>
+                async () =>
                 {
-                    disk.Fill(leaving);
-                    return condition();
+                    // A put is accepted while the store fits above the log's reserve, and slow writers keep the store small.
+                    var status = await new Maintenance.MaintenanceClient(server.Channel).StatusAsync(new(), cancellationToken: Stop);
+                    disk.Fill(Math.Min(leaving, LogReserveBytes + (status.DbSize * 3 / 4)));
+                    return await condition();
                 },
                 Deadline,
                 Stop);
