@@ -67,7 +67,8 @@ internal sealed class Requests(Logins logins)
             if (response is { Canceled: true, CompactRevision: 0 })
             {
                 var status = new Status(StatusCode.Aborted, response.CancelReason);
-                await (Failure.IsOfToken(status) ? logins.Renew(member.Channel, Logins.Root, token) : Task.CompletedTask);
+                var login = Failure.IsOfToken(status) ? logins.Renew(member.Channel, Logins.Root, token) : Task.CompletedTask;
+                await login.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
                 throw new RpcException(status);
             }
 

@@ -62,6 +62,7 @@ internal static class Swarm
 
         // The last release stops serving under these, which would leave nothing to check.
         TightQuota or SmallHeap => !scenario.Has(LastRelease),
+        SteadyOverwrites => !(scenario.Has(LastRelease) && scenario.Has(ShortLog)),
         UnequalSettings => !scenario.Has(LastRelease) && scenario.Voters + scenario.ReadReplicas > 1,
         _ => true,
     };
