@@ -4,7 +4,7 @@ using Grpc.Core;
 namespace Granary.Cluster.Tests;
 
 /// <summary>No call at a member that stays up fails because the leader changes, and each write takes effect once.</summary>
-[Trait(Tier.Name, Tier.Native)]
+[Trait(Tier.Name, Tier.Full)]
 public sealed class LeaderChangeTests : GroupTest
 {
     private static CallOptions Call => new(deadline: DateTime.UtcNow + Generous, cancellationToken: Stop);
@@ -49,7 +49,7 @@ public sealed class LeaderChangeTests : GroupTest
         }
     }
 
-    [Theory, Trait(Tier.Name, Tier.Full)]
+    [Theory]
     [InlineData(ClusterEngine.Raft)]
     [InlineData(ClusterEngine.Postgres)]
     public async Task A_rolling_restart_fails_no_call_of_a_client_with_several_endpoints(ClusterEngine engine)

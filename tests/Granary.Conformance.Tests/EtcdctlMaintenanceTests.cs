@@ -48,7 +48,7 @@ public sealed class EtcdctlMaintenanceTests(DefaultPair pair) : ConformanceTest(
     }
 
     [Fact]
-    [Trait(Tier.Name, Tier.Native)]
+    [Trait(Tier.Name, Tier.Full)]
     public async Task Check_perf_runs_through()
     {
         // The verdict depends on the machine. The command only has to get its responses.
