@@ -40,7 +40,7 @@ internal sealed class HistoryChecker
         checker.CheckRealTime();
         checker.CheckWatchers();
         checker.CheckFinal();
-        return [.. checker._violations, .. LeaseChecker.Violations(history)];
+        return [.. checker._violations, .. LeaseChecker.Violations(history, checker._timeline)];
     }
 
     private void CheckLog()

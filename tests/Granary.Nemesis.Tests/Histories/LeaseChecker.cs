@@ -1,17 +1,15 @@
 namespace Granary.Nemesis.Tests.Histories;
 
 /// <summary>Finds the leases that ended before their time, were renewed after their end, or kept a key after their revocation.</summary>
-internal sealed class LeaseChecker(History history)
+internal sealed class LeaseChecker(History history, Timeline timeline)
 {
-    private readonly Timeline _timeline = new(history.Log);
-
     // The calls that got a response, in the order of their ends.
     private readonly List<Call> _responded =
         [.. history.Calls.Where(static call => call.Answer is not null).OrderBy(static call => call.End)];
 
-    public static IEnumerable<string> Violations(History history)
+    public static IEnumerable<string> Violations(History history, Timeline timeline)
     {
-        var checker = new LeaseChecker(history);
+        var checker = new LeaseChecker(history, timeline);
         return history.Calls.GroupBy(static call => call.Operation.UsedLease).Where(static calls => calls.Key != 0)
             .SelectMany(checker.Check);
     }
@@ -37,8 +35,8 @@ internal sealed class LeaseChecker(History history)
 
         // For each write with the lease, the revision at which its first key was deleted.
         var deletions = calls.Select(static call => call.Operation).OfType<Operation.Write>()
-            .SelectMany(write => _timeline.WritesOf(write.Value).Take(1))
-            .Select(change => _timeline.NextDeletion(change.Key, change.Revision)).ToList();
+            .SelectMany(write => timeline.WritesOf(write.Value).Take(1))
+            .Select(change => timeline.NextDeletion(change.Key, change.Revision)).ToList();
         foreach (var revocation in revocations.Where(call => call.Answer is not null && deletions.Exists(at => at > call.Answer.Revision)))
         {
             yield return $"a key has outlived the revocation of its lease: {revocation}";
@@ -46,7 +44,7 @@ internal sealed class LeaseChecker(History history)
 
         // The earliest time at which the lease is known to have ended.
         var first = deletions.DefaultIfEmpty(long.MaxValue).Min();
-        if (first > _timeline.Last || _responded.Find(call => call.Answer!.Revision >= first)?.End is not { } ended)
+        if (first > timeline.Last || _responded.Find(call => call.Answer!.Revision >= first)?.End is not { } ended)
         {
             yield break;
         }
