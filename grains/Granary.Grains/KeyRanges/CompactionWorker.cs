@@ -21,7 +21,12 @@ public sealed partial class CompactionWorker(
     private readonly SemaphoreSlim _wake = new(1);
     private readonly Lock _gate = new();
     private long _lastDone;
-    private TaskCompletionSource _finished = new(TaskCreationOptions.RunContinuationsAsynchronously);
+
+    // Whether the history is removed, but its disk space not yet reclaimed.
+    private bool _isReclaiming;
+
+    // Completes with the revision that the current or the next compaction has reached.
+    private TaskCompletionSource<long> _finished = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
     /// <summary>When the last compaction finished, in Unix seconds; 0 if none has finished since the start.</summary>
     public long LastDone => Interlocked.Read(ref _lastDone);
@@ -29,15 +34,16 @@ public sealed partial class CompactionWorker(
     /// <summary>Signals that there may be history to remove.</summary>
     public void Wake() => _wake.Release();
 
-    /// <summary>Waits until all compacted history has been removed.</summary>
+    /// <summary>Waits until the history that is compacted now has been removed, and its disk space reclaimed.</summary>
     public async Task Finished(CancellationToken cancellationToken)
     {
+        var target = replica.State.CompactedRevision;
         while (true)
         {
-            Task finished;
+            Task<long> finished;
             lock (_gate)
             {
-                if (_compaction.IsDone)
+                if (_compaction.IsDone && !_isReclaiming)
                 {
                     return;
                 }
@@ -45,7 +51,10 @@ public sealed partial class CompactionWorker(
                 finished = _finished.Task;
             }
 
-            await finished.WaitAsync(cancellationToken);
+            if (await finished.WaitAsync(cancellationToken) >= target)
+            {
+                return;
+            }
         }
     }
 
@@ -112,8 +121,9 @@ public sealed partial class CompactionWorker(
         {
             lock (_gate)
             {
-                _finished.TrySetResult();
-                _finished = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
+                _isReclaiming = false;
+                _finished.TrySetResult(_compaction.DoneRevision);
+                _finished = new TaskCompletionSource<long>(TaskCreationOptions.RunContinuationsAsynchronously);
             }
         }
 
@@ -125,7 +135,9 @@ public sealed partial class CompactionWorker(
     {
         lock (_gate)
         {
-            return _compaction.Step(target);
+            var isLastStep = _compaction.Step(target);
+            _isReclaiming = isLastStep;
+            return isLastStep;
         }
     }
 

@@ -1,0 +1,63 @@
+using Granary.Grains.KeyRanges;
+using Granary.Model;
+using Granary.Storage.Replicas;
+using Granary.Storage.Stores;
+using Granary.Storage.Stores.Memory;
+using Microsoft.Extensions.Logging.Abstractions;
+
+namespace Granary.Grains.Tests.KeyRanges;
+
+public sealed class CompactionWorkerTests
+{
+    private static CancellationToken Stop => TestContext.Current.CancellationToken;
+
+    [Fact]
+    public async Task A_wait_that_starts_after_the_last_step_lasts_until_the_space_is_reclaimed()
+    {
+        var store = new PausingStore();
+        using var replica = new Replica(store);
+        new AppliedLog(replica).Apply(new CompactionRecord(1));
+        using var worker = new CompactionWorker(replica, new KeyRangeOptions(), TimeProvider.System, NullLogger<CompactionWorker>.Instance);
+        await worker.StartAsync(Stop);
+        await store.Reclaiming.Task.WaitAsync(Generous, Stop);
+
+        var finished = worker.Finished(Stop);
+        var wasEarly = finished.IsCompleted;
+        store.Resumed.SetResult();
+        await finished.WaitAsync(Generous, Stop);
+        await worker.StopAsync(Stop);
+
+        Assert.False(wasEarly);
+    }
+
+    private sealed class PausingStore : IStore
+    {
+        private readonly MemoryStore _store = new();
+
+        public TaskCompletionSource Reclaiming { get; } = new(TaskCreationOptions.RunContinuationsAsynchronously);
+
+        public TaskCompletionSource Resumed { get; } = new();
+
+        public long SizeBytes => _store.SizeBytes;
+
+        public long UnflushedBytes => _store.UnflushedBytes;
+
+        public StoreStatistics Statistics => _store.Statistics;
+
+        public IStoreBatch CreateBatch() => _store.CreateBatch();
+
+        public void Write(IStoreBatch batch) => _store.Write(batch);
+
+        public IStoreSnapshot Snapshot() => _store.Snapshot();
+
+        public void Flush() => _store.Flush();
+
+        public void Reclaim(Family family, bool isThorough = false)
+        {
+            Reclaiming.TrySetResult();
+            Resumed.Task.Wait(Generous);
+        }
+
+        public void Dispose() => _store.Dispose();
+    }
+}
