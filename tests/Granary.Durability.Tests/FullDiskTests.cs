@@ -1,4 +1,5 @@
 using Google.Protobuf;
+using Granary.Log.Segments;
 using Grpc.Core;
 
 namespace Granary.Durability.Tests;
@@ -9,7 +10,6 @@ public sealed class FullDiskTests
 {
     private const int Mebibytes = 420;
     private const int Rounds = 20;
-    private const long LogReserveBytes = 72 << 20;
 
     private static readonly TimeSpan Deadline = TimeSpan.FromSeconds(60);
 
@@ -44,7 +44,7 @@ public sealed class FullDiskTests
                 {
                     // A put is accepted while the store fits above the log's reserve, and slow writers keep the store small.
                     var status = await new Maintenance.MaintenanceClient(server.Channel).StatusAsync(new(), cancellationToken: Stop);
-                    disk.Fill(Math.Min(leaving, LogReserveBytes + (status.DbSize * 3 / 4)));
+                    disk.Fill(Math.Min(leaving, SegmentLogOptions.ReservedDiskBytes + (status.DbSize * 3 / 4)));
                     return await condition();
                 },
                 Deadline,

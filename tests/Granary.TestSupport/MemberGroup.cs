@@ -76,8 +76,7 @@ public abstract class MemberGroup : IAsyncDisposable
             silenced.ForEach(static link => link.Wire.EndSilence(link.Client));
             if (running.Count != 1)
             {
-                own.Set(TcpProxy.Wire.Cut);
-                own.Set(TcpProxy.Wire.Whole);
+                own.Reconnect();
             }
         };
     }

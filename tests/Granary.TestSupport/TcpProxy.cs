@@ -159,13 +159,19 @@ public sealed class TcpProxy : IAsyncDisposable
     /// <summary>Closes the connections that are open now, and refuses no new one.</summary>
     public void CloseOpenConnections() => _links.Keys.ToList().ForEach(static link => link.Close());
 
+    /// <summary>Closes all connections, and carries new ones.</summary>
+    public void Reconnect()
+    {
+        Set(Wire.Cut);
+        Set(Wire.Whole);
+    }
+
     /// <summary>Ends any silence, and closes the connections that it affected, because the dropped data is not retransmitted.</summary>
     public void EndSilence()
     {
         if (_wire == Wire.Silent)
         {
-            Set(Wire.Cut);
-            Set(Wire.Whole);
+            Reconnect();
         }
 
         Volatile.Write(ref _silencedProcesses, []);
