@@ -1,101 +1,193 @@
 using Google.Protobuf;
 using Granary.Mvcc.Keys;
 using Granary.Protos;
+using Granary.Replication.Commits;
 
 namespace Granary.Grains.KeyRanges;
 
-/// <summary>
-/// Keeps several batches of one range in flight, for a log whose commits mostly wait for the network. Only the range's grain uses it.
-/// </summary>
+/// <summary>Forms the batches of one range from its queue, and tracks those in flight. Only the range's grain uses it.</summary>
 /// <remarks>
+/// <para>
 /// Invariant: no two batches in flight name the same key. They are then as independent as the batches of different ranges, and the
 /// sequencer checks the state that they share.
+/// </para>
+/// <para>
+/// The depth is normally one: a batch runs alone, and its keys need no tracking. Batches overlap only while the log is pipelined, and only
+/// if their writes name single keys.
+/// </para>
 /// </remarks>
-/// <param name="waiting">The writes that have left the queue and are in no batch. Writes that a batch did not commit return to it.</param>
+/// <param name="queue">The range's queue.</param>
 /// <param name="committer">Commits the batches.</param>
+/// <param name="log">Determines whether batches may overlap.</param>
 /// <param name="maxBatchBytes">The size limit of a batch.</param>
-/// <param name="whenCompleted">Called after each batch.</param>
-internal sealed class BatchPipeline(List<PendingWrite> waiting, BatchCommitter committer, int maxBatchBytes, Action whenCompleted)
+/// <param name="whenCompleted">Called after each batch, and never from within <see cref="TryStart"/>.</param>
+internal sealed class BatchPipeline(
+    WriteQueue queue, BatchCommitter committer, ICommitLog log, int maxBatchBytes, Action<BatchResult> whenCompleted)
 {
-    private const int MaxBatches = 128;
+    private const int MaxDepth = 128;
 
     // The keys of all waiting writes are checked again after each batch.
     private const int MaxWaiting = 256;
 
+    // The writes that have left the queue and are in no batch. Writes that a batch did not commit return to it.
+    private readonly List<PendingWrite> _waiting = [];
     private readonly HashSet<ByteString> _keysInFlight = new(KeyComparer.Instance);
     private TaskCompletionSource? _drained;
     private int _batches;
     private long _bytes;
 
-    // Set when a batch committed nothing. Its retry would be likely to conflict again while others are in flight.
-    private bool _mustDrain;
+    // Set from when a batch is known to need the range to itself until it has completed.
+    private bool _isDepthOne;
 
-    /// <summary>Whether the grain may take more writes from its queue.</summary>
-    public bool HasCapacity => waiting.Count == 0
-        ? !IsFull
-        : _batches > 0 && !IsFull && waiting.Count < MaxWaiting && SizeOf(waiting) < maxBatchBytes / 8;
+    /// <summary>Whether it can take more writes. If not, a batch is in flight or can start.</summary>
+    public bool HasCapacity
+    {
+        get
+        {
+            if (_isDepthOne || _batches >= MaxDepth || _bytes >= 2L * maxBatchBytes)
+            {
+                return false;
+            }
 
-    private bool IsFull => _batches >= MaxBatches || _bytes >= 2L * maxBatchBytes;
+            // Later writes may overtake a few that are blocked by a batch in flight.
+            return _waiting.Count == 0 || (_batches > 0 && _waiting.Count < MaxWaiting && SizeOf(_waiting) < maxBatchBytes / 8);
+        }
+    }
 
     /// <summary>Completes when no batch is in flight.</summary>
-    public Task Drain() => _batches == 0 ? Task.CompletedTask : (_drained ??= new(TaskCreationOptions.RunContinuationsAsynchronously)).Task;
+    public Task Drain()
+    {
+        if (_batches == 0)
+        {
+            return Task.CompletedTask;
+        }
 
-    /// <summary>Starts a batch of the waiting writes that share no key with a batch in flight or with a blocked write.</summary>
-    /// <returns>False if the waiting writes must be committed with nothing else in flight.</returns>
+        _drained ??= new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
+        return _drained.Task;
+    }
+
+    /// <summary>Takes writes from the queue, if it has the capacity.</summary>
+    public void Fill()
+    {
+        if (HasCapacity)
+        {
+            queue.TakeBatch(_waiting);
+        }
+    }
+
+    /// <summary>Starts a batch of the writes that it has taken. Returns false if there are none, or all wait for other batches.</summary>
     public bool TryStart()
     {
-        var keysOf = waiting.ConvertAll(static write => RequestKeys.Of(write.Request));
-        if (_mustDrain
-            || waiting.Exists(static write => write.Request is LeaseRevokeRequest)
-            || keysOf.Exists(static keys => keys.Exists(static key => !key.Keys.IsSingleKey)))
+        if (_waiting.Count == 0)
         {
-            _mustDrain = false;
             return false;
         }
 
-        List<PendingWrite> batch = [], blocked = [];
-        HashSet<ByteString> batchKeys = new(KeyComparer.Instance), blockedKeys = new(KeyComparer.Instance);
-        foreach (var (write, keys) in waiting.Zip(keysOf))
+        var keys = log.IsPipelined && !_isDepthOne ? SingleKeysOfWaiting() : null;
+        _isDepthOne = keys is null;
+        if (_isDepthOne && _batches > 0)
         {
-            var isBlocked = keys.Exists(key => _keysInFlight.Contains(key.Keys.Start) || blockedKeys.Contains(key.Keys.Start));
-            (isBlocked ? blocked : batch).Add(write);
-            (isBlocked ? blockedKeys : batchKeys).UnionWith(keys.Select(static key => key.Keys.Start));
+            return false;
         }
 
-        if (batch.Count > 0)
+        var batch = keys is null ? TakeAll() : TakeUnblocked(keys);
+        if (batch.Writes.Count == 0)
         {
-            waiting.Clear();
-            waiting.AddRange(blocked);
-
-            // Not awaited: it cannot fail, and Drain waits for it.
-            _ = Commit(batch, batchKeys);
+            return false;
         }
 
+        // Not awaited: it cannot fail, and Drain waits for it.
+        _ = Commit(batch, isAlone: _isDepthOne);
         return true;
     }
 
     private static long SizeOf(List<PendingWrite> writes) => writes.Sum(static write => (long)write.SizeBytes);
 
-    private async Task Commit(List<PendingWrite> batch, HashSet<ByteString> keys)
+    // The keys of each waiting write; null if one of them names a key range, or revokes a lease.
+    private List<List<ByteString>>? SingleKeysOfWaiting()
     {
-        var bytes = SizeOf(batch);
-        _keysInFlight.UnionWith(keys);
-        (_batches, _bytes) = (_batches + 1, _bytes + bytes);
+        var all = new List<List<ByteString>>(_waiting.Count);
+        foreach (var write in _waiting)
+        {
+            var named = RequestKeys.Of(write.Request);
+            if (write.Request is LeaseRevokeRequest || named.Exists(static key => !key.Keys.IsSingleKey))
+            {
+                return null;
+            }
+
+            all.Add(named.ConvertAll(static key => key.Keys.Start));
+        }
+
+        return all;
+    }
+
+    private Batch TakeAll()
+    {
+        var batch = new Batch([.. _waiting], Keys: [], Bytes: 0);
+        _waiting.Clear();
+        return batch;
+    }
+
+    // Takes the writes that share no key with a batch in flight, or with an earlier write that is blocked.
+    private Batch TakeUnblocked(List<List<ByteString>> keysOfWaiting)
+    {
+        List<PendingWrite> taken = [];
+        List<ByteString> takenKeys = [];
+        List<PendingWrite> blocked = [];
+        var blockedKeys = new HashSet<ByteString>(KeyComparer.Instance);
+        foreach (var (write, keys) in _waiting.Zip(keysOfWaiting))
+        {
+            if (_keysInFlight.Overlaps(keys) || blockedKeys.Overlaps(keys))
+            {
+                blocked.Add(write);
+                blockedKeys.UnionWith(keys);
+            }
+            else
+            {
+                taken.Add(write);
+                takenKeys.AddRange(keys);
+            }
+        }
+
+        _waiting.Clear();
+        _waiting.AddRange(blocked);
+        return new Batch(taken, takenKeys, SizeOf(taken));
+    }
+
+    private async Task Commit(Batch batch, bool isAlone)
+    {
+        _keysInFlight.UnionWith(batch.Keys);
+        _bytes += batch.Bytes;
+        _batches++;
 
         // Always yields, because the grain's pump must not be re-entered.
-        var processed = await committer.CommitOnce(batch)
+        var result = await committer.Commit(batch.Writes, isAlone)
             .ConfigureAwait(ConfigureAwaitOptions.ForceYielding | ConfigureAwaitOptions.ContinueOnCapturedContext);
 
-        _keysInFlight.ExceptWith(keys);
-        (_batches, _bytes) = (_batches - 1, _bytes - bytes);
-        waiting.InsertRange(0, batch.Skip(processed));
-        _mustDrain |= processed == 0;
+        _keysInFlight.ExceptWith(batch.Keys);
+        _bytes -= batch.Bytes;
+        _batches--;
+        batch.Writes.RemoveRange(0, result.Count);
+        _waiting.InsertRange(0, batch.Writes);
+        if (result.Count == 0)
+        {
+            // Its retry would be likely to conflict again while others are in flight.
+            _isDepthOne = true;
+        }
+        else if (isAlone)
+        {
+            _isDepthOne = false;
+        }
+
         if (_batches == 0)
         {
             _drained?.SetResult();
             _drained = null;
         }
 
-        whenCompleted();
+        whenCompleted(result);
     }
+
+    // The keys and bytes limit the batches that overlap with this one, so a batch that runs alone has none.
+    private readonly record struct Batch(List<PendingWrite> Writes, IReadOnlyList<ByteString> Keys, long Bytes);
 }

@@ -1,6 +1,5 @@
 using System.Diagnostics.CodeAnalysis;
 using Granary.Mvcc.Errors;
-using Granary.Mvcc.Evaluation;
 using Granary.Storage.Replicas;
 
 namespace Granary.Grains.KeyRanges;
@@ -37,10 +36,50 @@ internal sealed class BulkDeletionQueue(Replica replica, int listedDeletions, Ac
     public Task Evaluations { get; private set; } = Task.CompletedTask;
 
     /// <summary>Takes the next deletion that is ready to be committed.</summary>
-    public bool TryTake([NotNullWhen(true)] out BulkDeletionWrite? large) => _evaluated.TryDequeue(out large);
+    public bool TryTake([NotNullWhen(true)] out BulkDeletionWrite? deletion) => _evaluated.TryDequeue(out deletion);
+
+    /// <summary>Checks the deletions in progress against a commit, and queues those that it has left for evaluation.</summary>
+    public void OnCommit(BatchResult result)
+    {
+        if (result.Committed is { } written && _evaluating.Count + _evaluated.Count > 0)
+        {
+            foreach (var deletion in _evaluating.Concat(_evaluated))
+            {
+                deletion.CheckOverlap(written);
+            }
+        }
+
+        foreach (var write in result.BulkDeletions)
+        {
+            Add(write);
+        }
+    }
+
+    /// <summary>Checks the deletions in progress against the replica's history, for writes that did not pass through this grain.</summary>
+    public void CheckAgainstHistory()
+    {
+        if (_evaluating.Count + _evaluated.Count > 0)
+        {
+            using var now = replica.View();
+            foreach (var deletion in _evaluating.Concat(_evaluated))
+            {
+                deletion.CheckOverlap(now);
+            }
+        }
+    }
+
+    /// <summary>Fails the queued deletions. Evaluations in progress run to completion.</summary>
+    public void Stop(Exception reason)
+    {
+        _stopped = reason;
+        while (_unevaluated.TryDequeue(out var write))
+        {
+            write.Fail(reason);
+        }
+    }
 
     /// <summary>Queues a deletion for evaluation, or fails it if the queue is full or stopping.</summary>
-    public void Add(PendingWrite write)
+    private void Add(PendingWrite write)
     {
         if (_stopped is not null)
         {
@@ -54,41 +93,6 @@ internal sealed class BulkDeletionQueue(Replica replica, int listedDeletions, Ac
         else
         {
             write.Fail(new EtcdException(EtcdError.TooManyRequests));
-        }
-    }
-
-    /// <summary>Checks the deletions in progress against a committed batch.</summary>
-    public void CheckOverlap(BatchEvaluation written)
-    {
-        if (_evaluating.Count + _evaluated.Count > 0)
-        {
-            foreach (var large in _evaluating.Concat(_evaluated))
-            {
-                large.CheckOverlap(written);
-            }
-        }
-    }
-
-    /// <summary>Checks the deletions in progress against the replica's history, for writes that did not pass through this grain.</summary>
-    public void CheckAgainstHistory()
-    {
-        if (_evaluating.Count + _evaluated.Count > 0)
-        {
-            using var now = replica.View();
-            foreach (var large in _evaluating.Concat(_evaluated))
-            {
-                large.CheckOverlap(now);
-            }
-        }
-    }
-
-    /// <summary>Fails the queued deletions. Evaluations in progress run to completion.</summary>
-    public void Stop(Exception reason)
-    {
-        _stopped = reason;
-        while (_unevaluated.TryDequeue(out var write))
-        {
-            write.Fail(reason);
         }
     }
 
@@ -109,9 +113,9 @@ internal sealed class BulkDeletionQueue(Replica replica, int listedDeletions, Ac
 
         while (_evaluating.Count < MaxEvaluating && _unevaluated.TryDequeue(out var write))
         {
-            var large = new BulkDeletionWrite(write, replica.View(), listedDeletions);
-            _evaluating.Add(large);
-            Evaluations = Task.WhenAll(Evaluations, Evaluate(large));
+            var deletion = new BulkDeletionWrite(write, replica.View(), listedDeletions);
+            _evaluating.Add(deletion);
+            Evaluations = Task.WhenAll(Evaluations, Evaluate(deletion));
         }
     }
 
@@ -122,12 +126,12 @@ internal sealed class BulkDeletionQueue(Replica replica, int listedDeletions, Ac
         Evaluate();
     }
 
-    private async Task Evaluate(BulkDeletionWrite large)
+    private async Task Evaluate(BulkDeletionWrite deletion)
     {
         // Always yields: this is called from the grain's pump, which must not be re-entered.
-        await large.Evaluate().ConfigureAwait(ConfigureAwaitOptions.ForceYielding | ConfigureAwaitOptions.ContinueOnCapturedContext);
-        _evaluating.Remove(large);
-        _evaluated.Enqueue(large);
+        await deletion.Evaluate().ConfigureAwait(ConfigureAwaitOptions.ForceYielding | ConfigureAwaitOptions.ContinueOnCapturedContext);
+        _evaluating.Remove(deletion);
+        _evaluated.Enqueue(deletion);
         Evaluate();
         whenEvaluated();
     }

@@ -62,7 +62,7 @@ internal sealed class CrossRangeWrites
             }
             catch (RangeMovedException)
             {
-                // The evaluation of a large deletion does not count as waiting.
+                // The evaluation of a bulk deletion does not count as waiting.
                 waitsSince = write.IsTaken ? _options.Time.GetTimestamp() : waitsSince;
                 reroutes++;
             }
@@ -88,7 +88,7 @@ internal sealed class CrossRangeWrites
         return positions;
     }
 
-    // A write that a batch has taken is not failed: it may be a large deletion, which takes as long as it needs.
+    // A write that a batch has taken is not failed: it may be a bulk deletion, which takes as long as it needs.
     private async Task TimeOutUnlessTaken(PendingWrite write, TimeSpan timeout)
     {
         await ((Task)write.Completion).WaitAsync(timeout > TimeSpan.Zero ? timeout : TimeSpan.Zero, _options.Time)
@@ -111,7 +111,13 @@ internal sealed class CrossRangeWrites
             var committer = CommitterOf(latch);
             while (batch.Count > 0)
             {
-                await committer.CommitNext(batch);
+                var result = await committer.Commit(batch, isAlone: true);
+                batch.RemoveRange(0, result.Count);
+                foreach (var deletion in result.BulkDeletions)
+                {
+                    // Not awaited: it needs the latch that this batch holds, and reports any failure to its write.
+                    _ = CommitBulkDeletion(deletion);
+                }
             }
         }
         catch (Exception exception)
@@ -120,24 +126,26 @@ internal sealed class CrossRangeWrites
         }
     }
 
-    // A large deletion is evaluated while the ranges keep running, and must still be valid once they are latched.
-    private async Task CommitLarge(PendingWrite write)
+    // A bulk deletion is evaluated while the ranges keep running, and must still be valid once they are latched.
+    private async Task CommitBulkDeletion(PendingWrite write)
     {
         try
         {
-            for (var isDone = false; !isDone;)
+            BatchResult result;
+            do
             {
-                using var large = new BulkDeletionWrite(write, _replica.View(), _options.MaxBatchChanges);
-                await large.Evaluate();
+                using var deletion = new BulkDeletionWrite(write, _replica.View(), _options.MaxBatchChanges);
+                await deletion.Evaluate();
                 await using var latch = _newLatch();
                 await latch.Acquire(view => PositionsOf([write], view));
                 using (var now = _replica.View())
                 {
-                    large.CheckOverlap(now);
+                    deletion.CheckOverlap(now);
                 }
 
-                isDone = await CommitterOf(latch).TryCommit(large);
+                result = await CommitterOf(latch).Commit(deletion);
             }
+            while (result.BulkDeletions.Count > 0);
         }
         catch (Exception exception)
         {
@@ -145,5 +153,5 @@ internal sealed class CrossRangeWrites
         }
     }
 
-    private BatchCommitter CommitterOf(RangeLatch latch) => new(_term, latch.Ranges, _replica, _log, _options, _metrics) { OnLarge = write => _ = CommitLarge(write) };
+    private BatchCommitter CommitterOf(RangeLatch latch) => new(_term, latch.Ranges, _replica, _log, _options, _metrics);
 }

@@ -11,13 +11,13 @@ using Orleans.GrainDirectory;
 namespace Granary.Grains.KeyRanges;
 
 /// <summary>
-/// Owns the writes of one range of the keyspace for one term of leadership, and schedules the work on them: latches, large deletions and
+/// Owns the writes of one range of the keyspace for one term of leadership, and schedules the work on them: latches, bulk deletions and
 /// batches of queued writes.
 /// </summary>
 /// <remarks>
-/// The grain is reentrant, but only its pump commits, and at most one pump runs. One batch is in flight at a time, unless the log is
-/// pipelined (<see cref="BatchPipeline"/>). A latch is granted only when none is.
-/// Every write, local or forwarded, reaches the pump through the queue of the <see cref="LocalRangeWriter"/>.
+/// The grain is reentrant, but only its pump starts commits, and at most one pump runs. A latch or a bulk deletion waits until no batch is
+/// in flight. Every write, local or forwarded, reaches the pump through the queue of the <see cref="LocalRangeWriter"/>.
+/// <see cref="CommitLog"/> describes the whole path of a write.
 /// The range's bounds never change. A split or a merge latches it and retires it; the grain then passes its writes on, and deactivates.
 /// </remarks>
 [Reentrant, LeaderPlacement, GrainDirectory(HomeDirectory.OfTerms)]
@@ -36,11 +36,9 @@ internal sealed class KeyRangeGrain : Grain, IKeyRangeGrain
     private readonly RangeWriters _writers;
     private readonly LocalRangeWriter _writer;
     private readonly LatchQueue _latches;
-    private readonly BulkDeletionQueue _large;
+    private readonly BulkDeletionQueue _bulkDeletions;
     private readonly BatchCommitter _committer;
     private readonly BatchPipeline _pipeline;
-    private readonly ICommitLog _log;
-    private readonly List<PendingWrite> _batch = [];
     private Task _pump = Task.CompletedTask;
     private bool _isDeactivating;
 
@@ -53,42 +51,38 @@ internal sealed class KeyRangeGrain : Grain, IKeyRangeGrain
     {
         _key = context.GrainId.Key.ToString()!;
         _replica = replica;
-        _log = log;
         _writers = writers;
         _writer = writers.Own(_key);
         _latches = new LatchQueue(latches, options.LatchCheckInterval);
-        _large = new BulkDeletionQueue(replica, options.MaxBatchChanges, PumpIfIdle);
+        _bulkDeletions = new BulkDeletionQueue(replica, options.MaxBatchChanges, PumpIfIdle);
         _committer = new BatchCommitter(KeyRangeGrainKey.Term(_key), [KeyRangeGrainKey.Range(_key)], replica, log, options, metrics)
         {
-            OnLarge = _large.Add,
-            OnCommitted = _large.CheckOverlap,
             Activity = _writer.Activity,
         };
-        _pipeline = new BatchPipeline(_batch, _committer, options.MaxBatchBytes, PumpIfIdle);
+        _pipeline = new BatchPipeline(_writer.Queue, _committer, log, options.MaxBatchBytes, OnBatchCompleted);
     }
+
+    private bool HasExclusiveWork => !_latches.IsEmpty || _bulkDeletions.HasEvaluated;
+
+    private bool IsBusy => !_pump.IsCompleted || !_pipeline.Drain().IsCompleted;
 
     public override async Task OnDeactivateAsync(DeactivationReason reason, CancellationToken cancellationToken)
     {
         if (reason.ReasonCode == DeactivationReasonCode.ShuttingDown)
         {
-            var grace = Task.Delay(ShutdownGracePeriod, CancellationToken.None);
-            while (!grace.IsCompleted && Task.WhenAll(_pump, _pipeline.Drain()) is { IsCompleted: false } work)
-            {
-                await Task.WhenAny(work, grace);
-            }
+            await Task.WhenAny(FinishWork(), Task.Delay(ShutdownGracePeriod, CancellationToken.None));
         }
 
         _isDeactivating = true;
         FailIfStopping(reason);
-        _large.Stop(_retirement is null ? new EtcdException(EtcdError.Stopped) : new RangeMovedException());
+        _bulkDeletions.Stop(_retirement is null ? new EtcdException(EtcdError.Stopped) : new RangeMovedException());
         _latches.FailAll(new EtcdException(EtcdError.Stopped));
 
         try
         {
             // Let work in progress finish. A finished evaluation restarts the pump, but the pump starts no new evaluation.
-            await _pipeline.Drain();
-            await _large.Evaluations;
-            await _pump;
+            await _bulkDeletions.Evaluations;
+            await FinishWork();
         }
         finally
         {
@@ -163,17 +157,95 @@ internal sealed class KeyRangeGrain : Grain, IKeyRangeGrain
         }
     }
 
+    private void OnBatchCompleted(BatchResult result)
+    {
+        _bulkDeletions.OnCommit(result);
+        PumpIfIdle();
+    }
+
     private async Task Pump()
     {
         try
         {
-            await ProcessQueued();
+            do
+            {
+                if (HasExclusiveWork)
+                {
+                    await _pipeline.Drain();
+                    await GrantLatch();
+                    await CommitBulkDeletion();
+                }
+
+                StartBatch();
+            }
+            while (!TryPause());
+
             CheckRetirement();
         }
         catch (Exception exception)
         {
             // Fail the queued writes. The next write wakes the grain again.
             _writer.Queue.FailAll(exception);
+        }
+    }
+
+    private async Task GrantLatch()
+    {
+        if (!_latches.IsEmpty)
+        {
+            await _latches.GrantNext();
+            _bulkDeletions.CheckAgainstHistory();
+        }
+    }
+
+    private async Task CommitBulkDeletion()
+    {
+        if (_bulkDeletions.TryTake(out var deletion))
+        {
+            using (deletion)
+            {
+                _bulkDeletions.OnCommit(await _committer.Commit(deletion));
+            }
+        }
+    }
+
+    private void StartBatch()
+    {
+        if (!_isDeactivating)
+        {
+            _pipeline.Fill();
+        }
+
+        if (_pipeline.TryStart())
+        {
+            // The grain receives no calls while it has work, and must not be collected as idle.
+            DelayDeactivation(MaxBatchDuration);
+        }
+    }
+
+    /// <summary>Returns whether the pump may end, because the event that creates more work will restart it.</summary>
+    private bool TryPause()
+    {
+        if (_isDeactivating)
+        {
+            return !_bulkDeletions.HasEvaluated;
+        }
+
+        if (HasExclusiveWork)
+        {
+            return false;
+        }
+
+        var waitsForBatch = !_pipeline.HasCapacity;
+        return waitsForBatch || _writer.Queue.TryMarkIdle();
+    }
+
+    private async Task FinishWork()
+    {
+        while (IsBusy)
+        {
+            await _pump;
+            await _pipeline.Drain();
         }
     }
 
@@ -196,64 +268,11 @@ internal sealed class KeyRangeGrain : Grain, IKeyRangeGrain
 
     private Task DeactivateIfIdle()
     {
-        if (_pump.IsCompleted)
+        if (!IsBusy)
         {
             DeactivateOnIdle();
         }
 
         return Task.CompletedTask;
-    }
-
-    /// <summary>Processes all queued work.</summary>
-    private async Task ProcessQueued()
-    {
-        while (true)
-        {
-            if (!_latches.IsEmpty || _large.HasEvaluated)
-            {
-                await _pipeline.Drain();
-            }
-
-            if (!_latches.IsEmpty)
-            {
-                await _latches.GrantNext();
-                _large.CheckAgainstHistory();
-            }
-
-            if (_large.TryTake(out var large))
-            {
-                using (large)
-                {
-                    if (!await _committer.TryCommit(large))
-                    {
-                        _large.Add(large.Write);
-                    }
-                }
-            }
-
-            if (_pipeline.HasCapacity && !_isDeactivating)
-            {
-                _writer.Queue.TakeBatch(_batch);
-            }
-
-            if (_batch.Count > 0)
-            {
-                // The grain receives no calls while it has work, and must not be collected as idle.
-                DelayDeactivation(MaxBatchDuration);
-                if (!_log.IsPipelined || _isDeactivating || !_pipeline.TryStart())
-                {
-                    await _pipeline.Drain();
-                    await _committer.CommitNext(_batch);
-                    continue;
-                }
-            }
-
-            // A pipeline without capacity has a batch in flight, whose completion restarts the pump.
-            if (!_large.HasEvaluated
-                && (_isDeactivating || (_latches.IsEmpty && (!_pipeline.HasCapacity || _writer.Queue.TryMarkIdle()))))
-            {
-                return;
-            }
-        }
     }
 }

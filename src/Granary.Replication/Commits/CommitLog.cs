@@ -11,6 +11,45 @@ namespace Granary.Replication.Commits;
 /// Orders, persists and applies writes. One thread takes all pending records, assigns their indexes and revisions, flushes them together,
 /// applies them to the replica and responds. Nothing is acknowledged or visible before it is durable.
 /// </summary>
+/// <remarks>
+/// <para>This is the middle of the write path, which keeps four invariants:</para>
+/// <list type="number">
+/// <item>Nothing is acknowledged or visible before it is durable, not even an error that depends on an earlier write.</item>
+/// <item>A write has the outcome that it would have had if it had been evaluated at its position in the log.</item>
+/// <item>A write takes effect at most once, however often its member sends it.</item>
+/// <item>No follower publishes a record before the leader does.</item>
+/// </list>
+/// <para>A put passes these stages, each on the thread that is named:</para>
+/// <list type="number">
+/// <item>
+/// Route (the caller's). <c>KvService</c> validates the request, and <c>Keyspace</c> describes it as a <c>PutWrite</c>. In a cluster,
+/// <c>ExactlyOnceWrites</c> gives it an origin. <c>GrainRouter</c> finds its range: the leader calls the range's <c>LocalRangeWriter</c>
+/// directly, and a follower calls the leader's <c>KeyRangeGrain</c>, which does the same.
+/// </item>
+/// <item>Queue (the caller's). It waits in the range's <c>WriteQueue</c>. If it is canceled there, it is never written.</item>
+/// <item>
+/// Evaluate (the grain's). <c>BatchPipeline</c> takes the queued writes as a batch. <c>BatchCommitter</c> evaluates them on a view of the
+/// replica, keeps the responses, and passes the effects to <see cref="Append"/>. Ranges do this concurrently.
+/// </item>
+/// <item>
+/// Sequence (the log's). <see cref="Sequencer"/> assigns the revisions. It rejects a batch whose view is outdated in a way that matters,
+/// and that batch returns to stage 3.
+/// </item>
+/// <item>
+/// Flush (the log's). <see cref="GroupCommit"/> writes all accepted batches to the <see cref="IRecordLog"/>, and waits for one flush: of a
+/// segment file, of a Raft majority, or of PostgreSQL.
+/// </item>
+/// <item>Publish (the log's). The replica applies the group, and readers and watchers see it. Only now may followers apply it.</item>
+/// <item>
+/// Respond (the grain's, then the caller's). On a follower, <c>LeaderWrites</c> first waits until the local replica has the revision. If
+/// the response is lost, <c>ExactlyOnceWrites</c> looks for the origin in that replica, and rebuilds the response or returns to stage 1.
+/// </item>
+/// </list>
+/// <para>
+/// etcd logs requests, and evaluates them as it applies them. That needs no conflict checks, but one thread on every member then evaluates
+/// every request. This log holds effects, so only the leader evaluates, and a write that changes nothing needs no flush.
+/// </para>
+/// </remarks>
 public sealed partial class CommitLog : ICommitLog, IDisposable
 {
     // How often to check for disk space during a shortage.

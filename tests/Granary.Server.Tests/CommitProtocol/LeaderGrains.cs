@@ -65,10 +65,7 @@ internal sealed class LeaderGrains : IDisposable
     {
         if (!_ranges.TryGetValue((term, range), out var queue))
         {
-            var committer = new BatchCommitter(term, [range], _replica, _log, _options, Metrics)
-            {
-                OnLarge = static _ => throw new NotSupportedException(),
-            };
+            var committer = new BatchCommitter(term, [range], _replica, _log, _options, Metrics);
             queue = new RangeQueue(_scheduler, committer);
             _ranges.Add((term, range), queue);
         }
@@ -103,7 +100,8 @@ internal sealed class LeaderGrains : IDisposable
             {
                 batch.AddRange(_queued);
                 _queued.Clear();
-                await committer.CommitNext(batch);
+                var result = await committer.Commit(batch, isAlone: true);
+                batch.RemoveRange(0, result.Count);
             }
         }
     }
