@@ -47,7 +47,7 @@ public static class GranaryGrainsExtensions
         services.AddSingleton(new WatchBudget(options.ResponseMemoryBytes / 2)).AddSingleton<WatchStreams>();
         silo.AddGranaryStreams();
         services.AddHostedService<LeaseStart>();
-        services.AddSingleton<ForwardedCalls>();
+        services.AddSingleton<ForwardedWrites>();
         services.AddSingleton<RangeWriters>();
         services.AddSingleton<KeyReads>();
         services.AddSingleton<ReplicaMaintenance>();

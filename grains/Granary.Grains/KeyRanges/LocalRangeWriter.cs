@@ -13,7 +13,7 @@ namespace Granary.Grains.KeyRanges;
 /// completed from there. A grain call per write would cost as much as evaluating it. An idle grain is woken.
 /// </summary>
 internal sealed class LocalRangeWriter(
-    IKeyRangeGrain grain, IKeyspaceGrain keyspace, WriteQueue queue, Replica replica, ICommitLog log, ForwardedCalls forwarded, KeyRangeMetrics metrics) : IRangeWriter
+    IKeyRangeGrain grain, IKeyspaceGrain keyspace, WriteQueue queue, Replica replica, ICommitLog log, ForwardedWrites forwarded, KeyRangeMetrics metrics) : IRangeWriter
 {
     private readonly GrainId _grainId = grain.GetGrainId();
     private volatile Action? _wakeActivation;
@@ -92,7 +92,7 @@ internal sealed class LocalRangeWriter(
         metrics.Rerouted.Add(1);
 
         // The call has passed the check for duplicates, and would now fail it.
-        ForwardedCalls.Mark(isForwarded: false);
+        ForwardedWrites.Untag();
         return request switch
         {
             PutRequest put => await keyspace.Put(put, caller, cancellationToken),

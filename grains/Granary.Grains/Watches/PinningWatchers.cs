@@ -1,4 +1,3 @@
-
 namespace Granary.Grains.Watches;
 
 /// <summary>The watchers whose pending catch-up pins history. Not thread-safe.</summary>

@@ -15,7 +15,7 @@ namespace Granary.Api.Pipeline;
 /// disarmed. Neither side of the comparison is this member's alone: the size is that of the data, and the quota that of the cluster.
 /// </summary>
 internal sealed partial class Quota(
-    Replica replica, ClusterQuota cluster, LeaderCalls leaders, Alarms alarms, LocalMember member, TimeProvider time, ILogger<Quota> logger)
+    Replica replica, ClusterQuota cluster, ReadBarrier barrier, Alarms alarms, LocalMember member, TimeProvider time, ILogger<Quota> logger)
 {
     // The estimated overhead of a key-value, and the estimated size of a lease.
     private const int KeyValueBytes = 256;
@@ -68,7 +68,7 @@ internal sealed partial class Quota(
     {
         if (!replica.State.HasAlarm(AlarmType.Nospace))
         {
-            await leaders.ConfirmLeadership(cancellationToken);
+            await barrier.Pass(cancellationToken);
             await cluster.Refresh();
             if (TryAdmit(cost))
             {

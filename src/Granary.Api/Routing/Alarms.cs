@@ -1,3 +1,4 @@
+using Granary.Api.Routing.Writes;
 using Granary.Mvcc.Auth;
 using Granary.Protos;
 using Granary.Replication.Commits;
@@ -9,7 +10,7 @@ namespace Granary.Api.Routing;
 /// Lists, raises and disarms the alarms of all members. An active alarm applies to every member, regardless of which one raised it. A
 /// full disk is also reported as an alarm, for as long as it is full, although that alarm cannot be stored.
 /// </summary>
-internal sealed class Alarms(Replica replica, ICommitLog log, LeaderCalls leaders, GrainRouter router, LocalMember member)
+internal sealed class Alarms(Replica replica, ICommitLog log, LeaderWrites writes, GrainRouter router, LocalMember member)
 {
     /// <summary>The active alarms, optionally of one kind only.</summary>
     public IEnumerable<AlarmMember> Active(AlarmType kind = AlarmType.None)
@@ -40,7 +41,7 @@ internal sealed class Alarms(Replica replica, ICommitLog log, LeaderCalls leader
     }
 
     private Task Set(AlarmMember alarm, bool isUp, Caller caller) =>
-        leaders.WriteRecord(
+        writes.WriteRecord(
             caller,
             (leader, caller) => router.Keyspace(leader).SetAlarm(alarm, isUp, caller),
             CancellationToken.None);

@@ -32,8 +32,15 @@ internal sealed class ReadBarrier(
     /// <summary>The number of read index requests that timed out.</summary>
     public long FailedCount => Interlocked.Read(ref _failed);
 
+    /// <summary>Returns once local reads are linearizable: they reflect every response that was sent before this call.</summary>
     /// <exception cref="EtcdException">No leader responded in time.</exception>
-    public async ValueTask Pass(CancellationToken cancellationToken)
+    public ValueTask Pass(CancellationToken cancellationToken) => leadership.IsCluster ? PassInCluster(cancellationToken) : default;
+
+    private static bool IsLeaderGone(Exception exception) =>
+        exception is OrleansException or TimeoutException or OperationCanceledException
+        || (exception is EtcdException rejection && rejection.Error == EtcdError.LeaderChanged);
+
+    private async ValueTask PassInCluster(CancellationToken cancellationToken)
     {
         if (leadership.Leader.IsOwn && await TryConfirmOwn(cancellationToken))
         {
@@ -74,7 +81,7 @@ internal sealed class ReadBarrier(
         {
             while (!await TryReadIndex(timeout.Token))
             {
-                await Task.Delay(RetryInterval, timeout.Token);
+                await Task.Delay(RetryInterval, options.Time, timeout.Token);
             }
         }
         catch (OperationCanceledException) when (timeout.IsCancellationRequested)
@@ -100,13 +107,13 @@ internal sealed class ReadBarrier(
         using var either = CancellationTokenSource.CreateLinkedTokenSource(timeout, connection.TokenOf(leader));
         try
         {
-            var (grain, over) = (grains.GetGrain<IReplicationGrain>(KeyRangeGrainKey.OfKeyspace(leader.Term)), either.Token);
+            var grain = grains.GetGrain<IReplicationGrain>(KeyRangeGrainKey.OfKeyspace(leader.Term));
+            var over = either.Token;
             var index = await responses.Hedge(leader, _ => grain.ReadIndex(over), over);
             await leadership.WaitForApplied(index, either.Token);
             return true;
         }
-        catch (Exception exception) when (!timeout.IsCancellationRequested
-            && (exception is OrleansException or TimeoutException or OperationCanceledException || exception is EtcdException { Error: var error } && error == EtcdError.LeaderChanged))
+        catch (Exception exception) when (!timeout.IsCancellationRequested && IsLeaderGone(exception))
         {
             // A read changes nothing, so it is safe to retry on the next leader.
             leadership.ReportUnreachable(leader);

@@ -2,6 +2,7 @@ using Google.Protobuf;
 using Granary.Api.Calls;
 using Granary.Api.Identity;
 using Granary.Api.Routing;
+using Granary.Api.Routing.Writes;
 using Granary.Grains.KeyRanges;
 using Granary.Mvcc.Auth;
 using Granary.Mvcc.Errors;
@@ -13,7 +14,7 @@ namespace Granary.Api.Services;
 
 /// <summary>The Auth service: hashes passwords, submits each change to the log, and issues tokens.</summary>
 internal sealed class AuthService(
-    Replica replica, LeaderCalls leaders, GrainRouter router, LocalMember member, Callers callers, ITokens tokens, SessionSharing sharing, Passwords passwords, RequestSize size)
+    Replica replica, ReadBarrier barrier, LeaderWrites writes, GrainRouter router, LocalMember member, Callers callers, ITokens tokens, SessionSharing sharing, Passwords passwords, RequestSize size)
 {
     public Task<AuthEnableResponse> AuthEnable(AuthEnableRequest request, CallContext call) =>
         Change(request, call, header => new AuthEnableResponse { Header = header });
@@ -112,7 +113,7 @@ internal sealed class AuthService(
 
     private async Task<string> LogIn(AuthenticateRequest request, CancellationToken cancellationToken)
     {
-        await leaders.ConfirmLeadership(cancellationToken);
+        await barrier.Pass(cancellationToken);
         while (true)
         {
             var user = FindUser(replica.State.Auth, request.Name);
@@ -146,7 +147,7 @@ internal sealed class AuthService(
     private async Task<TResponse> Read<TResponse>(
         CallContext call, Func<AuthState, Caller, TResponse> read, Action<TResponse, ResponseHeader> setHeader)
     {
-        await leaders.ConfirmLeadership(call.CancellationToken);
+        await barrier.Pass(call.CancellationToken);
         var response = read(replica.State.Auth, callers.Of(call));
         setHeader(response, member.NewHeader());
         return response;
@@ -156,7 +157,7 @@ internal sealed class AuthService(
         IMessage request, CallContext call, Func<ResponseHeader, TResponse> respond, Func<Task<ByteString>>? hash = null)
     {
         EtcdException.ThrowIf(CheckPassword(request));
-        await leaders.ConfirmLeadership(call.CancellationToken);
+        await barrier.Pass(call.CancellationToken);
         var caller = callers.Of(call);
         size.Check(request);
 
@@ -164,7 +165,7 @@ internal sealed class AuthService(
         EtcdException.ThrowIf(AccessRules.CheckAdmin(replica.State.Auth, caller));
         var hashed = hash is null ? ByteString.Empty : await hash();
         call.CancellationToken.ThrowIfCancellationRequested();
-        await leaders.WriteRecord(
+        await writes.WriteRecord(
             caller,
             (leader, caller) => router.Keyspace(leader).ChangeAuth(new AuthRequest(request), hashed, caller, call.CancellationToken),
             call.CancellationToken);

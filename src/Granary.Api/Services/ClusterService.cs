@@ -9,13 +9,13 @@ using Grpc.Core;
 namespace Granary.Api.Services;
 
 /// <summary>The Cluster service.</summary>
-internal sealed class ClusterService(Callers callers, LeaderCalls leaders, LocalMember member, IMembers members)
+internal sealed class ClusterService(Callers callers, ReadBarrier barrier, LocalMember member, IMembers members)
 {
     public async Task<MemberListResponse> MemberList(MemberListRequest request, CallContext call)
     {
         if (request.Linearizable)
         {
-            await leaders.ConfirmLeadership(call.CancellationToken);
+            await barrier.Pass(call.CancellationToken);
         }
 
         callers.User(call);
@@ -26,7 +26,7 @@ internal sealed class ClusterService(Callers callers, LeaderCalls leaders, Local
     {
         EtcdException.ThrowIf(request.PeerURLs.Count == 0 || !request.PeerURLs.All(IsPeerUrl) ? EtcdError.BadMemberUrls : null);
         callers.Admin(call);
-        await leaders.ConfirmLeadership(call.CancellationToken);
+        await barrier.Pass(call.CancellationToken);
         var added = await members.Add(request.PeerURLs, request.IsLearner);
         return new MemberAddResponse { Header = member.Complete(new ResponseHeader()), Member = added, Members = { await members.List(mustBeCurrent: true) } };
     }
@@ -34,7 +34,7 @@ internal sealed class ClusterService(Callers callers, LeaderCalls leaders, Local
     public async Task<MemberRemoveResponse> MemberRemove(MemberRemoveRequest request, CallContext call)
     {
         callers.Admin(call);
-        await leaders.ConfirmLeadership(call.CancellationToken);
+        await barrier.Pass(call.CancellationToken);
         await members.Remove(request.ID);
         return new MemberRemoveResponse { Header = member.Complete(new ResponseHeader()), Members = { await members.List(mustBeCurrent: true) } };
     }
@@ -42,7 +42,7 @@ internal sealed class ClusterService(Callers callers, LeaderCalls leaders, Local
     public async Task<MemberUpdateResponse> MemberUpdate(MemberUpdateRequest request, CallContext call)
     {
         var caller = callers.Admin(call);
-        await leaders.ConfirmLeadership(call.CancellationToken);
+        await barrier.Pass(call.CancellationToken);
         await members.SetPeerUrls(request.ID, request.PeerURLs, caller);
         return new MemberUpdateResponse { Header = member.Complete(new ResponseHeader()), Members = { await members.List(mustBeCurrent: true) } };
     }
@@ -50,7 +50,7 @@ internal sealed class ClusterService(Callers callers, LeaderCalls leaders, Local
     public async Task<MemberPromoteResponse> MemberPromote(MemberPromoteRequest request, CallContext call)
     {
         callers.Admin(call);
-        await leaders.ConfirmLeadership(call.CancellationToken);
+        await barrier.Pass(call.CancellationToken);
         await members.Promote(request.ID, call.CancellationToken);
         return new MemberPromoteResponse { Header = member.Complete(new ResponseHeader()), Members = { await members.List(mustBeCurrent: true) } };
     }

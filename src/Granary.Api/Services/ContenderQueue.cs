@@ -12,7 +12,7 @@ namespace Granary.Api.Services;
 /// The queue that locks and elections share. Each contender has its own key under a name, and its turn comes when no older key remains. It watches only
 /// its immediate predecessor, so that a release wakes one contender.
 /// </summary>
-internal sealed class ContenderQueue(Keyspace keyspace, KvService kv, Watches watches, GrainRouter router, LeaderCalls leaders, LeaseService leaseService)
+internal sealed class ContenderQueue(Keyspace keyspace, KvService kv, Watches watches, GrainRouter router, LeaderRetries retries, LeaseService leaseService)
 {
     private const long OwnLeaseSeconds = 60;
 
@@ -24,7 +24,7 @@ internal sealed class ContenderQueue(Keyspace keyspace, KvService kv, Watches wa
             return (await leaseService.Grant(new LeaseGrantRequest { TTL = OwnLeaseSeconds }, caller, cancellationToken)).ID;
         }
 
-        await leaders.WithRetries(leader => router.Lease(leader, given).KeepAlive([given], caller, cancellationToken), cancellationToken);
+        await retries.Call(leader => router.Lease(leader, given).KeepAlive([given], caller, cancellationToken), cancellationToken);
         return given;
     }
 

@@ -11,7 +11,7 @@ namespace Granary.Api.Services;
 /// <summary>
 /// One LeaseKeepAlive RPC. Requests that have already arrived go to their grains as a batch; responses keep the order of the requests.
 /// </summary>
-internal sealed class KeepAliveCall(Func<Caller> findCaller, GrainRouter router, LeaderCalls leaders, LocalMember member, LeaseMetrics metrics)
+internal sealed class KeepAliveCall(Func<Caller> findCaller, GrainRouter router, LeaderRetries retries, LocalMember member, LeaseMetrics metrics)
 {
     private const int MaxBatch = 1024;
 
@@ -97,6 +97,6 @@ internal sealed class KeepAliveCall(Func<Caller> findCaller, GrainRouter router,
 
         return await Task.WhenAll(ids.Select((some, slot) => some is null
             ? NoRenewals
-            : leaders.WithRetries(leader => router.LeaseSlots(leader)[slot].KeepAlive([.. some], caller, cancellationToken), cancellationToken)));
+            : retries.Call(leader => router.LeaseSlots(leader)[slot].KeepAlive([.. some], caller, cancellationToken), cancellationToken)));
     }
 }

@@ -3,6 +3,7 @@ using Granary.Api.Calls;
 using Granary.Api.Identity;
 using Granary.Api.Membership;
 using Granary.Api.Routing;
+using Granary.Api.Routing.Writes;
 using Granary.Api.Usage;
 using Granary.Grains.KeyRanges;
 using Granary.Mvcc.Auth;
@@ -19,7 +20,7 @@ namespace Granary.Api.Services;
 
 /// <summary>Granary's own service: key ranges, usage and limits.</summary>
 internal sealed class KeyspaceAdminService(
-    Replica replica, Callers callers, LeaderCalls leaders, GrainRouter router, ClusterLoads loads, IMembers members, LocalMember member) : IDisposable
+    Replica replica, Callers callers, ReadBarrier barrier, LeaderWrites writes, GrainRouter router, ClusterLoads loads, IMembers members, LocalMember member) : IDisposable
 {
     private const int MaxWaitingReports = 64;
 
@@ -29,7 +30,7 @@ internal sealed class KeyspaceAdminService(
     public async Task<RangeListResponse> RangeList(RangeListRequest request, CallContext call)
     {
         callers.Admin(call);
-        await leaders.ConfirmLeadership(call.CancellationToken);
+        await barrier.Pass(call.CancellationToken);
         using var slot = await _reports.Take(call.CancellationToken);
         var load = await loads.Collect(watchedPrefix: null, call.CancellationToken);
         var coverage = load.ToCoverage(!replica.Sizes.IsComplete);
@@ -76,7 +77,7 @@ internal sealed class KeyspaceAdminService(
     public async Task<LimitListResponse> LimitList(LimitListRequest request, CallContext call)
     {
         var caller = CurrentUser(call);
-        await leaders.ConfirmLeadership(call.CancellationToken);
+        await barrier.Pass(call.CancellationToken);
         var state = replica.State;
         var access = Access.Of(state.Auth, caller);
         return new LimitListResponse { Header = member.NewHeader(), Limits = { state.Limits.All.Where(IsVisible).Select(StatusOf) } };
@@ -114,7 +115,7 @@ internal sealed class KeyspaceAdminService(
     {
         var caller = callers.Admin(call);
         RequireClusterVersion();
-        return leaders.WriteRecord(
+        return writes.WriteRecord(
             caller,
             (leader, caller) => router.Keyspace(leader).ChangeRanges(key, isSplit, isAutomatic: false, caller, call.CancellationToken),
             call.CancellationToken);
@@ -123,7 +124,7 @@ internal sealed class KeyspaceAdminService(
     private Task ChangeLimit(Limit limit, Caller caller, CallContext call)
     {
         RequireClusterVersion();
-        return leaders.WriteRecord(
+        return writes.WriteRecord(
             caller,
             (leader, caller) => router.Keyspace(leader).ChangeLimit(limit, caller, call.CancellationToken),
             call.CancellationToken);

@@ -11,7 +11,7 @@ namespace Granary.Api.Services;
 
 /// <summary>The KV service: validates requests and passes them to the keyspace with the call's token.</summary>
 internal sealed class KvService(
-    Callers callers, Keyspace keyspace, GrainRouter router, LeaderCalls leaders, LocalMember member, RequestSize size, ResponseBudget budget, ApiOptions options)
+    Callers callers, Keyspace keyspace, Compactions compactions, GrainRouter router, ReadBarrier barrier, LocalMember member, RequestSize size, ResponseBudget budget, ApiOptions options)
 {
     public async Task<RangeResponse> Range(RangeRequest request, CallContext call)
     {
@@ -31,7 +31,7 @@ internal sealed class KvService(
 
         if (!request.Serializable)
         {
-            await leaders.ConfirmLeadership(call.CancellationToken);
+            await barrier.Pass(call.CancellationToken);
         }
 
         await new RangeStreaming(router, member, options).Run(request, callers.Of(call), responses, call.CancellationToken);
@@ -58,10 +58,11 @@ internal sealed class KvService(
         EtcdException.ThrowIf(RequestChecks.Check(request, options.MaxTxnOps));
         var caller = callers.Of(call);
         CheckSize(request);
-        return await keyspace.Txn(request, caller, Keyspace.Reads(request) ? call.Reserve(budget) : null, call.CancellationToken);
+        return await keyspace.Txn(request, caller, TxnShape.Reads(request) ? call.Reserve(budget) : null, call.CancellationToken);
     }
 
-    public async Task<CompactionResponse> Compact(CompactionRequest request, CallContext call) => await keyspace.Compact(request, callers.Of(call), call.CancellationToken);
+    public async Task<CompactionResponse> Compact(CompactionRequest request, CallContext call) =>
+        await compactions.Compact(request, callers.Of(call), call.CancellationToken);
 
     /// <summary>A txn of the lock and election services. It is validated like a client's, because its keys, values and names come from clients.</summary>
     /// <exception cref="EtcdException">The request was rejected.</exception>
@@ -83,7 +84,7 @@ internal sealed class KvService(
     // A read-only txn is not logged, so only the message size limit applies to it.
     private void CheckSize(TxnRequest request)
     {
-        if (!Keyspace.IsReadOnly(request))
+        if (!TxnShape.IsReadOnly(request))
         {
             size.Check(request);
         }

@@ -1,6 +1,7 @@
 using Granary.Api.Calls;
 using Granary.Api.Identity;
 using Granary.Api.Routing;
+using Granary.Api.Routing.Writes;
 using Granary.Grains.KeyRanges;
 using Granary.Grains.Leases;
 using Granary.Mvcc;
@@ -16,7 +17,10 @@ internal sealed class LeaseService(
     Callers callers,
     GrainRouter router,
     Keyspace keyspace,
-    LeaderCalls leaders,
+    ReadBarrier barrier,
+    LeaderWrites writes,
+    ExactlyOnceWrites exactlyOnce,
+    LeaderRetries retries,
     ResponseBudget budget,
     LocalMember member,
     LongRunningCalls longRunning,
@@ -36,13 +40,7 @@ internal sealed class LeaseService(
     public async Task<LeaseRevokeResponse> LeaseRevoke(LeaseRevokeRequest request, CallContext call)
     {
         var caller = callers.User(call);
-        return await leaders.Write(
-            caller,
-            (leader, caller) => router.Lease(leader, request.ID).Revoke(request, caller, call.CancellationToken),
-            static applied => new LeaseRevokeResponse { Header = applied.NewHeader() },
-            static response => response.Header,
-            reservation: null,
-            call.CancellationToken);
+        return await writes.Write(new LeaseRevokeWrite(router, request, call.CancellationToken), caller, call.CancellationToken);
     }
 
     public async Task LeaseKeepAlive(
@@ -51,14 +49,14 @@ internal sealed class LeaseService(
         CallContext call)
     {
         using var ended = longRunning.Begin(call);
-        await new KeepAliveCall(() => callers.Of(call), router, leaders, member, metrics).Run(requests, responses, ended);
+        await new KeepAliveCall(() => callers.Of(call), router, retries, member, metrics).Run(requests, responses, ended);
     }
 
     public async Task<LeaseTimeToLiveResponse> LeaseTimeToLive(LeaseTimeToLiveRequest request, CallContext call)
     {
         var reservation = request.Keys ? call.Reserve(budget) : null;
         var caller = callers.Of(call);
-        var response = await leaders.WithRetries(leader => router.Lease(leader, request.ID).TimeToLive(request, caller, call.CancellationToken), call.CancellationToken);
+        var response = await retries.Call(leader => router.Lease(leader, request.ID).TimeToLive(request, caller, call.CancellationToken), call.CancellationToken);
         if (reservation is not null && response.TTL >= 0)
         {
             response.Keys.AddRange(await keyspace.AttachedKeys(request.ID, caller, reservation, call.CancellationToken));
@@ -71,7 +69,7 @@ internal sealed class LeaseService(
     public async Task<LeaseLeasesResponse> LeaseLeases(LeaseLeasesRequest request, CallContext call)
     {
         var caller = callers.Of(call);
-        await leaders.ConfirmLeadership(call.CancellationToken);
+        await barrier.Pass(call.CancellationToken);
         var response = new LeaseLeasesResponse { Header = member.NewHeader() };
         response.Leases.AddRange((await Remaining(caller, call.CancellationToken))
             .OrderBy(static lease => lease.Remaining)
@@ -83,7 +81,7 @@ internal sealed class LeaseService(
     public async Task<IEnumerable<LeaseRemaining>> Remaining(Caller caller, CancellationToken cancellationToken)
     {
         var slots = await Task.WhenAll(Enumerable.Range(0, LeaseGrainKey.Slots).Select(slot =>
-            leaders.WithRetries(leader => router.LeaseSlots(leader)[slot].Leases(caller, cancellationToken), cancellationToken)));
+            retries.Call(leader => router.LeaseSlots(leader)[slot].Leases(caller, cancellationToken), cancellationToken)));
         return slots.SelectMany(static leases => leases);
     }
 
@@ -96,12 +94,7 @@ internal sealed class LeaseService(
             var named = new LeaseGrantRequest { ID = request.ID != 0 ? request.ID : (long)RandomId.New(), TTL = ttl };
             try
             {
-                var (response, _) = await leaders.Once(
-                    caller,
-                    (leader, caller) => router.Lease(leader, named.ID).Grant(named, caller, cancellationToken),
-                    applied => new LeaseGrantResponse { Header = applied.NewHeader(), ID = named.ID, TTL = ttl },
-                    reservation: null,
-                    cancellationToken);
+                var (response, _) = await exactlyOnce.Write(new LeaseGrantWrite(router, named, cancellationToken), caller, cancellationToken);
                 return response;
             }
             catch (EtcdException exception) when (exception.Error == EtcdError.LeaseExists && request.ID == 0)

@@ -22,7 +22,7 @@ internal sealed class MaintenanceService(
     Replica replica,
     ICommitLog log,
     ILeadership leadership,
-    LeaderCalls leaders,
+    ReadBarrier barrier,
     LocalMember member,
     IMembers members,
     Alarms alarms,
@@ -82,7 +82,7 @@ internal sealed class MaintenanceService(
     public async Task<AlarmResponse> Alarm(AlarmRequest request, CallContext call)
     {
         var caller = request.Action == AlarmRequest.Types.AlarmAction.Get ? callers.User(call) : callers.Admin(call);
-        await leaders.ConfirmLeadership(call.CancellationToken);
+        await barrier.Pass(call.CancellationToken);
         var response = new AlarmResponse();
         switch (request.Action)
         {

@@ -21,7 +21,7 @@ namespace Granary.WebConsole;
 /// Lists the direct children of a prefix for the console's tree: keys, and folders of keys that continue after a separator. It skips the content of folders and
 /// counts nothing. A gateway response always includes the key count, which is slow if it is not cached.
 /// </summary>
-internal sealed class ChildrenEndpoint(GrainRouter router, LeaderCalls leaders, Callers callers, ConsoleCalls calls, ApiOptions options)
+internal sealed class ChildrenEndpoint(GrainRouter router, ReadBarrier barrier, Callers callers, ConsoleCalls calls, ApiOptions options)
 {
     /// <summary>The path under /console/.</summary>
     public const string Path = "children";
@@ -68,7 +68,7 @@ internal sealed class ChildrenEndpoint(GrainRouter router, LeaderCalls leaders, 
     private async ValueTask<List<ByteString>> List(RangeRequest request, Level level, CallContext call)
     {
         EtcdException.ThrowIf(RequestChecks.CheckStream(request));
-        await leaders.ConfirmLeadership(call.CancellationToken);
+        await barrier.Pass(call.CancellationToken);
         return await Find(request, level, callers.Of(call), call.CancellationToken);
     }
 

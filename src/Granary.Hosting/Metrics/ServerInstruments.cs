@@ -2,6 +2,7 @@ using System.Diagnostics.Metrics;
 using System.Globalization;
 using Granary.Api;
 using Granary.Api.Routing;
+using Granary.Api.Routing.Writes;
 using Granary.Api.Usage;
 using Granary.Grains.KeyRanges;
 using Granary.Grains.Watches;
@@ -27,7 +28,7 @@ internal sealed class ServerInstruments
         ICommitLog log,
         ILeadership leadership,
         ReadBarrier barrier,
-        LeaderCalls leaders,
+        ExactlyOnceWrites writes,
         WatchStreams watches,
         CompactionWorker compaction,
         TrafficCounter traffic,
@@ -52,8 +53,8 @@ internal sealed class ServerInstruments
             "Revisions that are applied and that the watch hub has not delivered yet.",
             () => watches.DeliveredRevision is var delivered and > 0 ? Math.Max(0, replica.State.Revision - delivered) : 0);
 
-        Counter("granary.writes.rebuilt", "Writes whose response was lost, and was rebuilt from the log.", () => leaders.RebuiltCount);
-        Counter("granary.writes.fenced", "Writes that were fenced at their leader, and sent again.", () => leaders.FencedCount);
+        Counter("granary.writes.rebuilt", "Writes whose response was lost, and was rebuilt from the log.", () => writes.RebuiltCount);
+        Counter("granary.writes.fenced", "Writes that were fenced at their leader, and sent again.", () => writes.FencedCount);
 
         Gauge("granary.answers.memory.bytes", "Memory reserved by large responses, from when they are read until they are sent.", () => responses.Bytes);
         Counter("granary.answers.large", "Large responses served.", () => responses.LargeCount);

@@ -1,9 +1,11 @@
 using Google.Protobuf;
 using Granary.Api;
+using Granary.Api.Routing.Writes;
 using Granary.Mvcc.Auth;
 using Granary.Mvcc.Errors;
 using Granary.Replication.Engines;
 using Granary.Replication.Roles;
+using Granary.Storage.Replicas;
 
 namespace Granary.Server.Tests.CommitProtocol;
 
@@ -224,8 +226,7 @@ internal sealed class CommitHistory
         _scheduler.Trace?.Add($"call {call.Id} starts at member {member.Id}: {call.Request.Descriptor.Name} {call.Request}");
         try
         {
-            var (response, _) = await member.Writes.Write(
-                Caller.Server, Attempt, applied => Workload.Rebuild(call.Request, applied), reservation: null, CancellationToken.None);
+            var (response, _) = await member.Writes.Write(new ScriptedWrite(call, Attempt), Caller.Server, CancellationToken.None);
             _scheduler.Trace?.Add($"call {call.Id} returns {response}");
             _checker.OnResponse(call, response);
         }
@@ -276,5 +277,12 @@ internal sealed class CommitHistory
             _coverage.Count(Situation.RebuiltResponse, member.Writes.RebuiltCount);
             _coverage.Count(Situation.FencedWrite, member.Writes.FencedCount);
         }
+    }
+
+    private sealed class ScriptedWrite(ClientCall call, Func<Leader, Caller, ValueTask<IMessage>> attempt) : ILeaderWrite<IMessage>
+    {
+        public ValueTask<IMessage> Send(Leader leader, Caller caller) => attempt(leader, caller);
+
+        public IMessage Rebuild(AppliedWrite applied) => Workload.Rebuild(call.Request, applied);
     }
 }

@@ -22,7 +22,7 @@ internal sealed class LeaderGrains : IDisposable
     private readonly KeyRangeOptions _options;
     private readonly CompactionWorker _compaction;
     private readonly KeyspaceGrain _keyspace;
-    private readonly ForwardedCalls _forwarded = new();
+    private readonly ForwardedWrites _forwarded = new();
     private readonly Dictionary<(long Term, RangeId Range), RangeQueue> _ranges = [];
 
     public LeaderGrains(Scheduler scheduler, Replica replica, ICommitLog log)

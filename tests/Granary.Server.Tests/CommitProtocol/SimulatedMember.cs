@@ -1,6 +1,7 @@
 using System.Net;
 using Granary.Api;
 using Granary.Api.Routing;
+using Granary.Api.Routing.Writes;
 using Granary.Grains.Replication;
 using Granary.Replication.Roles;
 using Granary.Storage.Replicas;

@@ -1,10 +1,12 @@
 using Google.Protobuf;
 using Granary.Api.Routing;
+using Granary.Api.Routing.Writes;
 using Granary.Grains.KeyRanges;
 using Granary.Mvcc.Auth;
 using Granary.Mvcc.Errors;
 using Granary.Protos;
 using Granary.Replication.Roles;
+using Granary.Storage.Replicas;
 using Granary.TestSupport;
 using Microsoft.Extensions.DependencyInjection;
 
@@ -35,20 +37,29 @@ public sealed class WriteResponseBudgetTests
         server.Leadership.LogsOrigins = true;
         server.Leadership.IsFollower = !isRebuilt;
 
-        var deleting = server.Services.GetRequiredService<LeaderCalls>().Write(
-            Caller.Server, Delete, applied => applied.Replay().DeleteRange(Deletion, Stop), static one => one.Header, reservation, Stop);
+        var write = new UnreservedDeletion(server.Services.GetRequiredService<GrainRouter>(), reservation, losesResponse: isRebuilt);
+        var deleting = server.Services.GetRequiredService<LeaderWrites>().Write(write, Caller.Server, Stop);
         await Eventually.Holds("it waits or ends", () => Task.FromResult(budget.WaitingCount == 1 || deleting.IsCompleted), Generous, Stop);
         Assert.False(deleting.IsCompleted);
 
         other.Dispose();
         Assert.Equal(ValueBytes, Assert.Single((await deleting).PrevKvs).Value.Length);
         Assert.InRange(budget.Bytes, ValueBytes, 2 * ValueBytes);
+    }
 
-        async ValueTask<DeleteRangeResponse> Delete(Leader leader, Caller caller)
+    private sealed class UnreservedDeletion(GrainRouter router, ResponseReservation reservation, bool losesResponse)
+        : IKeyWrite<DeleteRangeResponse>
+    {
+        public ResponseReservation Reservation => reservation;
+
+        public async ValueTask<DeleteRangeResponse?> Send(Leader leader, Caller caller)
         {
-            var writer = server.Services.GetRequiredService<GrainRouter>().Writer(leader, Key);
-            var response = await writer.DeleteRange(Deletion, caller, reservation: null, Stop);
-            return isRebuilt ? throw new EtcdException(EtcdError.Timeout, outcomeUnknown: true) : response!;
+            var response = await router.Writer(leader, Key).DeleteRange(Deletion, caller, reservation: null, Stop);
+            return losesResponse ? throw new EtcdException(EtcdError.Timeout, outcomeUnknown: true) : response;
         }
+
+        public DeleteRangeResponse Rebuild(AppliedWrite applied) => applied.Replay().DeleteRange(Deletion, Stop);
+
+        public ResponseHeader HeaderOf(DeleteRangeResponse response) => response.Header;
     }
 }

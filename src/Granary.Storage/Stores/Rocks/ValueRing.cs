@@ -1,4 +1,3 @@
-
 namespace Granary.Storage.Stores.Rocks;
 
 /// <summary>A key-value cache in a fixed-size ring buffer of native memory, with FIFO eviction. Not thread-safe.</summary>

@@ -6,7 +6,7 @@ using Granary.Mvcc.Errors;
 using Granary.Replication.Roles;
 using Granary.Storage.Replicas;
 
-namespace Granary.Api.Routing;
+namespace Granary.Api.Routing.Writes;
 
 /// <summary>Sends a write to the leader until it has taken effect once, also across leader changes and lost messages.</summary>
 /// <remarks>
@@ -26,6 +26,13 @@ internal sealed class ExactlyOnceWrites(
     private long _rebuilt;
     private long _fenced;
 
+    public ExactlyOnceWrites(
+        ILeadership leadership, LeaderConnection connection, LeaderResponses responses, Replica replica, ApiOptions options,
+        GrainRouter router)
+        : this(leadership, connection, responses, replica, options, (leader, caller) => router.Keyspace(leader).Fence(caller))
+    {
+    }
+
     /// <summary>The number of writes whose response was lost, and was rebuilt from the log.</summary>
     public long RebuiltCount => Interlocked.Read(ref _rebuilt);
 
@@ -33,13 +40,8 @@ internal sealed class ExactlyOnceWrites(
     public long FencedCount => Interlocked.Read(ref _fenced);
 
     /// <summary>Makes a write take effect once, also across leader changes.</summary>
-    /// <param name="write">Calls the leader's grain with the given caller, which carries the write's origin.</param>
-    /// <param name="rebuild">Builds the response if the write is found in the log after its leader has failed.</param>
-    /// <param name="reservation">The reservation for a rebuilt response that may be large.</param>
     /// <exception cref="EtcdException">The write was rejected, or its outcome is unknown.</exception>
-    public async ValueTask<(T Response, Leader Leader)> Write<T>(
-        Caller caller, Func<Leader, Caller, ValueTask<T>> write, Func<AppliedWrite, T> rebuild, ResponseReservation? reservation,
-        CancellationToken cancellationToken)
+    public async ValueTask<(T Response, Leader Leader)> Write<T>(ILeaderWrite<T> write, Caller caller, CancellationToken cancellationToken)
     {
         var minWait = responses.CheckInterval;
         var firstFailure = default(FirstFailure);
@@ -50,8 +52,6 @@ internal sealed class ExactlyOnceWrites(
             var origin = leadership.LogsOrigins ? replica.InFlight.Begin(leader.Term) : null;
             try
             {
-                // A forwarded call gets an ID, by which the leader detects a duplicate. It ends with this method's request context.
-                ForwardedCalls.Mark(!leader.IsOwn);
                 return (await Send(leader, caller, origin, write, minWait), leader);
             }
             catch (EtcdException exception) when (origin is not null && LeaderResponses.MayBeLeaderChange(exception, leader))
@@ -68,12 +68,16 @@ internal sealed class ExactlyOnceWrites(
                 var timeout = waited < _timeout ? _timeout - firstFailure.Elapsed(leader, _time) : _timeout / 4;
                 if (await FindInLog(leader, origin, timeout, cancellationToken) is { } applied)
                 {
-                    return (await WriteResponses.Rebuild(rebuild, applied, reservation, cancellationToken), leader);
+                    return (await WriteResponses.Rebuild(write, applied, cancellationToken), leader);
                 }
             }
-            catch (EtcdException exception) when (exception.Error == EtcdError.LeaderChanged && leader.IsOwn
-                && firstFailure.Elapsed(leader, _time) < _timeout)
+            catch (EtcdException exception) when (exception.Error == EtcdError.LeaderChanged && leader.IsOwn)
             {
+                if (firstFailure.Elapsed(leader, _time) >= _timeout)
+                {
+                    throw;
+                }
+
                 // Only a local rejection is certain. Another member's may be that of a copy which Orleans resent.
                 await responses.Pause(leader, cancellationToken);
             }
@@ -87,17 +91,27 @@ internal sealed class ExactlyOnceWrites(
         }
     }
 
-    private ValueTask<T> Send<T>(
-        Leader leader, Caller caller, WriteOrigin? origin, Func<Leader, Caller, ValueTask<T>> write, TimeSpan minWait)
+    private ValueTask<T> Send<T>(Leader leader, Caller caller, WriteOrigin? origin, ILeaderWrite<T> write, TimeSpan minWait)
     {
+        // The tag ends with the request context of the calling method.
+        if (leader.IsOwn)
+        {
+            ForwardedWrites.Untag();
+        }
+        else
+        {
+            ForwardedWrites.Tag(origin);
+        }
+
         if (origin is null)
         {
             // Without an origin there is no second attempt, so a lost write fails after the whole timeout.
-            return responses.Wait(leader, write(leader, caller), new LeaderResponses.WriteAttempt(Origin: null, _timeout), leader.Over);
+            var onlyAttempt = new LeaderResponses.WriteAttempt(Origin: null, _timeout);
+            return responses.Wait(leader, write.Send(leader, caller), onlyAttempt, leader.Over);
         }
 
         var over = connection.TokenOf(leader);
-        var call = write(leader, caller with { Origin = origin });
+        var call = write.Send(leader, caller with { Origin = origin });
         return responses.Wait(leader, call, new LeaderResponses.WriteAttempt(origin, minWait), over);
     }
 

@@ -1,3 +1,5 @@
+using System.Buffers.Binary;
+using Granary.Mvcc.Auth;
 using Granary.Mvcc.Errors;
 using Orleans.Runtime;
 
@@ -7,7 +9,11 @@ namespace Granary.Grains.KeyRanges;
 /// Deduplicates writes that other silos forward. When a connection between silos breaks, Orleans may resend a call that has already
 /// arrived.
 /// </summary>
-public sealed class ForwardedCalls
+/// <remarks>
+/// A write's origin identifies it. The origin is repeated in the request context, as a GUID, because leaders of earlier releases look only
+/// there. Below cluster version 3 a write has no origin, and gets a random GUID.
+/// </remarks>
+public sealed class ForwardedWrites
 {
     private const string Key = "granary-call";
 
@@ -18,15 +24,13 @@ public sealed class ForwardedCalls
     private readonly HashSet<Guid> _seen = [];
     private readonly Queue<Guid> _order = new();
 
-    /// <summary>Tags the following calls with the ID of one write, or removes the tag.</summary>
-    /// <param name="isForwarded">Whether the calls go to another silo.</param>
-    public static void Mark(bool isForwarded)
+    /// <summary>Marks the following call as one forwarded attempt of a write.</summary>
+    public static void Tag(WriteOrigin? origin) => RequestContext.Set(Key, origin is null ? Guid.NewGuid() : Encode(origin));
+
+    /// <summary>Exempts the following calls from the check for duplicates.</summary>
+    public static void Untag()
     {
-        if (isForwarded)
-        {
-            RequestContext.Set(Key, Guid.NewGuid());
-        }
-        else if (RequestContext.Get(Key) is not null)
+        if (RequestContext.Get(Key) is not null)
         {
             RequestContext.Remove(Key);
         }
@@ -54,5 +58,14 @@ public sealed class ForwardedCalls
                 _seen.Remove(_order.Dequeue());
             }
         }
+    }
+
+    // A process never repeats a sequence number, so the term adds nothing.
+    private static Guid Encode(WriteOrigin origin)
+    {
+        Span<byte> bytes = stackalloc byte[16];
+        BinaryPrimitives.WriteUInt64LittleEndian(bytes, origin.Process);
+        BinaryPrimitives.WriteInt64LittleEndian(bytes[8..], origin.Sequence);
+        return new Guid(bytes);
     }
 }

@@ -3,21 +3,21 @@ using Granary.Grains.KeyRanges;
 using Granary.Mvcc.Errors;
 using Granary.Storage.Replicas;
 
-namespace Granary.Api.Routing;
+namespace Granary.Api.Routing.Writes;
 
 /// <summary>Charges the <see cref="ResponseBudget"/> for the responses to writes that no grain on this silo has evaluated.</summary>
 /// <remarks>These writes have taken effect, so any error becomes an unknown outcome. It would claim the opposite otherwise.</remarks>
 internal static class WriteResponses
 {
     /// <summary>Builds a response from history. If the budget is exhausted, it waits for memory and starts over.</summary>
-    public static async Task<T> Rebuild<T>(
-        Func<AppliedWrite, T> rebuild, AppliedWrite applied, ResponseReservation? reservation, CancellationToken cancellationToken)
+    public static async Task<T> Rebuild<T>(ILeaderWrite<T> write, AppliedWrite applied, CancellationToken cancellationToken)
     {
+        var reservation = write.Reservation;
         while (true)
         {
             try
             {
-                var response = rebuild(applied with { OnRead = reservation?.NewCounter() });
+                var response = write.Rebuild(applied with { OnRead = reservation?.NewCounter() });
                 reservation?.EndReading();
                 return response;
             }

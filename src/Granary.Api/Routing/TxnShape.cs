@@ -1,0 +1,77 @@
+using Google.Protobuf;
+using Granary.Mvcc.Keys;
+using Granary.Protos;
+
+namespace Granary.Api.Routing;
+
+/// <summary>Classifies a txn by its operations, without evaluating it.</summary>
+internal static class TxnShape
+{
+    /// <summary>Whether every operation of both branches is a plain range; a nested txn makes it a write, even an idle one.</summary>
+    public static bool IsReadOnly(TxnRequest request)
+    {
+        foreach (var op in request.Success)
+        {
+            if (op.RequestCase != RequestOp.RequestOneofCase.RequestRange)
+            {
+                return false;
+            }
+        }
+
+        foreach (var op in request.Failure)
+        {
+            if (op.RequestCase != RequestOp.RequestOneofCase.RequestRange)
+            {
+                return false;
+            }
+        }
+
+        return true;
+    }
+
+    /// <summary>Whether any operation returns key-values, other than the previous version of a put.</summary>
+    public static bool Reads(TxnRequest request)
+    {
+        foreach (var op in request.Success)
+        {
+            if (Reads(op))
+            {
+                return true;
+            }
+        }
+
+        foreach (var op in request.Failure)
+        {
+            if (Reads(op))
+            {
+                return true;
+            }
+        }
+
+        return false;
+    }
+
+    /// <summary>Whether all ranges of a read-only txn are serializable.</summary>
+    public static bool IsSerializable(TxnRequest request) =>
+        request.Success.Concat(request.Failure).All(static op => op.RequestRange.Serializable);
+
+    /// <summary>The first key that a read-only txn names.</summary>
+    public static ByteString FirstKey(TxnRequest request)
+    {
+        if (request.Compare.Count > 0)
+        {
+            return request.Compare[0].Key;
+        }
+
+        var first = request.Success.FirstOrDefault() ?? request.Failure.FirstOrDefault();
+        return first?.RequestRange.Key ?? KeyRange.All.Start;
+    }
+
+    private static bool Reads(RequestOp op) => op.RequestCase switch
+    {
+        RequestOp.RequestOneofCase.RequestRange => true,
+        RequestOp.RequestOneofCase.RequestDeleteRange => op.RequestDeleteRange.PrevKv,
+        RequestOp.RequestOneofCase.RequestTxn => Reads(op.RequestTxn),
+        _ => false,
+    };
+}
