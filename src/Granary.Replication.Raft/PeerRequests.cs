@@ -17,7 +17,8 @@ internal sealed class PeerRequests(
     ClusterTimes times,
     RaftLog log,
     RaftNode node,
-    LeaderNews news,
+    PublishedIndex published,
+    LeaderContact contact,
     Leadership leadership,
     ClusterStateClient state,
     ReplicaSender sender,
@@ -35,11 +36,11 @@ internal sealed class PeerRequests(
 
         if (request.Publication is { Last: { } last } publication)
         {
-            news.Spans?.Import(request.CommitSpans.Span);
-            news.Publish(last.Index, last.Term, publication.ReplicatedIndex, publication.SecuredIndex);
+            published.Spans?.Import(request.CommitSpans.Span);
+            published.Publish(last.Index, last.Term, publication.ReplicatedIndex, publication.SecuredIndex);
 
             // Not awaited, because it may wait for the disk. The journal reports its own failure.
-            _ = news.Deliver(stopping);
+            _ = published.Deliver(stopping);
         }
 
         var response = request.BodyCase switch
@@ -62,7 +63,7 @@ internal sealed class PeerRequests(
         var isFromLeader = request is RaftRequest.Append or RaftRequest.Snapshot or RaftRequest.Resigned && request.Term >= log.Term;
         if (isFromLeader)
         {
-            news.RecordRequest(request.From, request.Term, hasResigned: request is RaftRequest.Resigned);
+            contact.RecordRequest(request.From, request.Term, hasResigned: request is RaftRequest.Resigned);
         }
 
         if (request is RaftRequest.Append { Entries.Count: > 0 } append && admission.Refuses(append))
@@ -75,11 +76,11 @@ internal sealed class PeerRequests(
         {
             if (request is RaftRequest.Append && response.IsAccepted)
             {
-                news.LastMatch.Note();
+                contact.LastMatch.Note();
             }
 
             // The publication may have overtaken its entries.
-            _ = news.Deliver(stopping);
+            _ = published.Deliver(stopping);
         }
 
         return RaftMessages.Encode(response);
@@ -89,7 +90,7 @@ internal sealed class PeerRequests(
     private async Task<RaftResponse> Refuse(RaftRequest.Append append, CancellationToken stopping)
     {
         var response = await node.Handle(append with { Entries = [] }).WaitAsync(stopping);
-        news.Wake();
+        published.Wake();
 
         // The leader retries immediately.
         await Task.Delay(times.HeartbeatInterval / 2, stopping);

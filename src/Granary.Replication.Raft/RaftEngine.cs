@@ -53,7 +53,7 @@ public sealed class RaftEngine : IClusterEngine, IReplicaSource
 
     /// <summary>Whether this member is the leader, or has received a request from one within the election timeout.</summary>
     public bool HasLeader =>
-        _member.Leadership.Seat is not null || _member.News.LastRequest.IsWithin(_member.Options.Times.ElectionTimeout);
+        _member.Leadership.Seat is not null || _member.Contact.LastRequest.IsWithin(_member.Options.Times.ElectionTimeout);
 
     /// <summary>Whether the cluster has accepted this member, and its log currently matches the leader's.</summary>
     public bool IsJoined => IsInTouch && (_member.Log.Voters.Ids.Contains(MemberId) || _member.Self is { IsLearner: true });
@@ -161,7 +161,7 @@ public sealed class RaftEngine : IClusterEngine, IReplicaSource
                 var last = _member.Log.Base;
                 var needed = EntryPayload.SummaryOf(last).LastRecord;
                 _member.Fetcher.Load(store, cancellationToken);
-                return last.Index > 0 && _member.Fetcher.Require(needed, _member.News.Leader.MemberId) && _member.Stored.Durable >= needed && isSettled;
+                return last.Index > 0 && _member.Fetcher.Require(needed, _member.Contact.Leader.MemberId) && _member.Stored.Durable >= needed && isSettled;
             },
             cancellationToken);
     }
@@ -171,7 +171,7 @@ public sealed class RaftEngine : IClusterEngine, IReplicaSource
     public void Dispose() => _member.DisposeAsync().AsTask().GetAwaiter().GetResult();
 
     private bool IsInTouch => _member.Registered.IsCompleted
-        && (_member.Leadership.Seat is not null || _member.News.LastMatch.IsWithin(_member.Options.Times.ElectionTimeout));
+        && (_member.Leadership.Seat is not null || _member.Contact.LastMatch.IsWithin(_member.Options.Times.ElectionTimeout));
 
     private void WaitUntil(Func<bool> holds, CancellationToken cancellationToken)
     {

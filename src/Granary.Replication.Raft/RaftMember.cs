@@ -23,6 +23,7 @@ internal sealed class RaftMember : IAsyncDisposable
     private readonly PeerGate _gate;
     private readonly RaftOptions _raft;
     private readonly NetworkTransport _transport;
+    private readonly LeaderHandover _handover;
     private readonly ReplicaSender _sender;
     private readonly LogTrimmer _trimmer;
     private readonly LogAdmission _admission;
@@ -36,7 +37,7 @@ internal sealed class RaftMember : IAsyncDisposable
     {
         (Options, Identity, Log, Port, _logger) = (options, identity, log, port, logger);
         View = new ClusterView(log, identity.Cluster);
-        News = new LeaderNews(log);
+        Published = new PublishedIndex(log);
         _gate = new PeerGate(options, identity, View, Outcome);
         _raft = new RaftOptions(Id, options.Times)
         {
@@ -47,15 +48,17 @@ internal sealed class RaftMember : IAsyncDisposable
         };
         Witnesses = new WitnessLogs(options.Times.RequestTimeout, options.Clock, logger);
         _admission = new LogAdmission(log, options);
-        Client = new PeerClient(_gate, options, Witnesses.Record, logger);
-        _transport = new NetworkTransport(Client, News);
-        Leadership = new Leadership(
-            _raft, log, View, News, Client, (term, over) => new(_raft, log, View, News, _transport, Outcome, term, over), logger);
-        State = new ClusterStateClient(_raft, Leadership, Client, View, News, Outcome);
+        Client = new PeerClient(_gate, options.Times, Witnesses.Record, logger);
+        _transport = new NetworkTransport(Client, Published);
+        var states = new ClusterStateServer(_raft, log, View);
+        _handover = new LeaderHandover(_raft, log, View, Client, states, logger);
+        var alignment = new VoterAlignment(_raft, log, View, states, _handover, logger);
+        Leadership = new Leadership(_raft, log, View, Published, states, _handover, alignment, NewFeeds);
+        State = new ClusterStateClient(_raft, Leadership, Client, View, Contact, Outcome);
         _sender = new ReplicaSender(Stored);
-        _trimmer = new LogTrimmer(options, log, News, Stored, _sender);
+        _trimmer = new LogTrimmer(options, log, Published, Stored, _sender);
         var spool = new SnapshotSpool(options.Directory.SnapshotPath);
-        Fetcher = new ReplicaFetcher(Id, options, Stored, spool, _trimmer, Client, View, News, Outcome, logger);
+        Fetcher = new ReplicaFetcher(Id, options, Stored, spool, _trimmer, Client, View, Published, Outcome, logger);
     }
 
     public RaftEngineOptions Options { get; }
@@ -85,7 +88,9 @@ internal sealed class RaftMember : IAsyncDisposable
 
     public ClusterStateClient State { get; }
 
-    public LeaderNews News { get; }
+    public PublishedIndex Published { get; }
+
+    public LeaderContact Contact { get; } = new();
 
     public Leadership Leadership { get; }
 
@@ -113,12 +118,13 @@ internal sealed class RaftMember : IAsyncDisposable
         // The library logs each failed request, several times a second. The engine logs the changes that matter instead.
         var node = _node = await RaftNode.Start(Log, _raft, _transport, Fetcher, NullLogger.Instance, cancellationToken);
         var requests = new PeerRequests(
-            Identity.Cluster.ClusterId, Options.Times, Log, node, News, Leadership, State, _sender, _admission, Status);
-        var leader = new LeaderWatch(node, News, Client, _gate, Options.Times);
-        Port.Start(new PeerServer(_gate, Options, requests.Handle, leader.OnClosed, _logger).Serve);
+            Identity.Cluster.ClusterId, Options.Times, Log, node, Published, Contact, Leadership, State, _sender, _admission, Status);
+        var leader = new LeaderWatch(node, Contact, Client, _gate, Options.Times);
+        var maxRequestBytes = MessageLimits.OfRequest(Options.Journal(Options.Directory.Path).MaxRecordBytes);
+        Port.Start(new PeerServer(_gate, maxRequestBytes, requests.Handle, leader.OnClosed, _logger).Serve);
         _background.AddRange(
         [
-            Registered = Outcome.Run(Register),
+            Registered = Outcome.Run(new MemberRegistration(Options, Identity, State, _logger).Run),
             Outcome.Run(stopping => Leadership.Run(node, stopping)),
             Outcome.Run(_trimmer.Run),
             Outcome.Run(Probe),
@@ -133,8 +139,10 @@ internal sealed class RaftMember : IAsyncDisposable
     public RaftLogEngine Attach(Replica replica, Follower follower, KnownLeader known)
     {
         var records = new RaftLogEngine(
-            _raft, Log, View, News, Outcome, Leadership, Fetcher, _admission, Witnesses, replica, follower, known, _logger);
-        (Stored.Replica, News.OnRequest, News.Spans) = (replica, records.OnHeartbeat, replica.Feed.Spans);
+            _raft, Log, View, Published, Contact, Outcome, Leadership, Fetcher, _admission, Witnesses, replica, follower, known, _logger);
+        Stored.Replica = replica;
+        Contact.OnRequest = records.OnHeartbeat;
+        Published.Spans = replica.Feed.Spans;
         return records;
     }
 
@@ -146,7 +154,7 @@ internal sealed class RaftMember : IAsyncDisposable
             await Leadership.Leave();
 
             // The successor may need this member's vote.
-            for (var waits = 0; waits < 20 && Leadership.HasJustResigned && !News.LastRequest.IsWithin(Options.Times.HeartbeatInterval); waits++)
+            for (var waits = 0; waits < 20 && IsSuccessorCampaigning(); waits++)
             {
                 await Task.Delay(TimeSpan.FromMilliseconds(10));
             }
@@ -160,6 +168,11 @@ internal sealed class RaftMember : IAsyncDisposable
         Client.Dispose();
         Log.Dispose();
     }
+
+    private bool IsSuccessorCampaigning() => _handover.HasJustResigned && !Contact.LastRequest.IsWithin(Options.Times.HeartbeatInterval);
+
+    private MemberFeeds NewFeeds(RaftTerm term, CancellationToken over) =>
+        new(_raft, Log, View, Published, _transport, Outcome, term, over);
 
     private MemberStatus Status() =>
         new() { IsReady = Leadership.IsReady, Silo = Silo, FlushMicroseconds = (long)Log.Flushes.Median.TotalMicroseconds };
@@ -175,48 +188,13 @@ internal sealed class RaftMember : IAsyncDisposable
         }
     }
 
-    private async Task Register(CancellationToken stopping)
-    {
-        for (var retries = new RetryLog("the cluster", _logger); ; stopping.ThrowIfCancellationRequested())
-        {
-            try
-            {
-                await State.Change((next, _) =>
-                {
-                    if (Options.IsReadReplica)
-                    {
-                        ReadReplicas.Admit(next, Id, Options);
-                    }
-
-                    var row = next.Find(Id) ?? throw new EngineFailedException(MemberErrors.Removed(Options, Id));
-                    if (row.HasStarted() && row.DirectoryId != Identity.DirectoryId)
-                    {
-                        throw new EngineFailedException(MemberErrors.DataLost(Options, Id));
-                    }
-
-                    ClusterVersion.Require(next.Version);
-                    (row.Name, row.DirectoryId, row.IsWitness) = (Options.Name, Identity.DirectoryId, Identity.IsWitness);
-                    (row.Release, row.MaxVersion) = (Options.Release, Options.HoldsUpgrade ? next.HeldVersion() : ClusterVersion.Supported);
-                    (row.HostsOnlyStore, row.IsReadReplica) = (!Options.FailsOverGrains, Options.IsReadReplica);
-                    next.RaiseVersion();
-                    next.RetireSilos(silo => silo.MemberId == Id);
-                });
-                return;
-            }
-            catch (EngineUnavailableException exception) when (!stopping.IsCancellationRequested)
-            {
-                retries.Failed($"{exception.Message}. A majority of the voters must be running");
-            }
-        }
-    }
-
     // Keeps a connection to each member ready for an election, and lets a removed member find out.
     private async Task Probe(CancellationToken stopping)
     {
         using var timer = new PeriodicTimer(ProbeInterval);
         do
         {
-            await Task.WhenAll(View.Latest.Members.Where(row => row.Id != Id && (row.HasStarted() || Log.Voters.Ids.Contains(row.Id))).Select(row => Client.StatusOf(row.Id, stopping)));
+            await Task.WhenAll(MemberFeeds.Receivers(Id, Log, View.Latest).Select(row => Client.StatusOf(row.Id, stopping)));
             _sender.Expire();
             if (_admission.WitnessLog is { } own)
             {

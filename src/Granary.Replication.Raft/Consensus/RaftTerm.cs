@@ -84,6 +84,20 @@ public sealed class RaftTerm
     /// <summary>Whether another member has responded within the election timeout.</summary>
     public bool IsActive(ulong member) => _cluster.Progress.HasResponded(member, _options.Times.ElectionTimeout);
 
+    /// <summary>Whether another member has the committed entries. Under load it never has all, so it may lag by one request.</summary>
+    public bool IsCaughtUp(ulong member)
+    {
+        var match = MatchOf(member);
+        if (match == 0 || !IsActive(member))
+        {
+            return false;
+        }
+
+        var commit = _log.CommitIndex;
+        var nextRequest = _log.Read(match + 1, commit, _options.MaxBatchBytes);
+        return match + nextRequest.Entries.Count >= commit;
+    }
+
     /// <summary>Returns a sender of the committed entries for a member that is not a voter.</summary>
     public LearnerFeed FeedOf(ulong member) => new(_cluster.NewLink(member), _log, _options, Number);
 

@@ -8,7 +8,7 @@ namespace Granary.Replication.Raft.Membership;
 
 /// <summary>Reads and changes the cluster state at the leader, without Orleans, which itself depends on that state.</summary>
 internal sealed class ClusterStateClient(
-    RaftOptions options, Leadership leadership, PeerClient client, ClusterView view, LeaderNews news, EngineOutcome outcome)
+    RaftOptions options, Leadership leadership, PeerClient client, ClusterView view, LeaderContact contact, EngineOutcome outcome)
 {
     private ClusterTimes Times => options.Times;
 
@@ -93,7 +93,7 @@ internal sealed class ClusterStateClient(
     // A member to which no leader sends heartbeats, such as one that has just been added, has to ask all.
     private IEnumerable<ulong> Candidates() =>
         leadership.Seat is not null ? [options.MemberId]
-        : news.LastRequest.IsWithin(Times.ElectionTimeout / 2) && news.Leader is { HasResigned: false } leader ? [leader.MemberId]
+        : contact.LastRequest.IsWithin(Times.ElectionTimeout / 2) && contact.Leader is { HasResigned: false } leader ? [leader.MemberId]
         : view.Latest.Members.Where(other => other.Id != options.MemberId && !other.IsLearner).Select(static other => other.Id);
 
     private async Task<StateResult?> Ask(ulong leader, PeerRequest request)

@@ -8,14 +8,14 @@ using Granary.Replication.Raft.Wire;
 namespace Granary.Replication.Raft.Membership;
 
 /// <summary>A follower's checks of its leader. They start an election sooner than the library's random timer would.</summary>
-internal sealed class LeaderWatch(RaftNode node, LeaderNews news, PeerClient client, PeerGate gate, ClusterTimes times)
+internal sealed class LeaderWatch(RaftNode node, LeaderContact contact, PeerClient client, PeerGate gate, ClusterTimes times)
 {
-    private readonly Channel<LeaderNews.Contact> _suspected =
-        Channel.CreateBounded<LeaderNews.Contact>(new BoundedChannelOptions(1) { FullMode = BoundedChannelFullMode.DropOldest });
+    private readonly Channel<LeaderContact.Sender> _suspected =
+        Channel.CreateBounded<LeaderContact.Sender>(new BoundedChannelOptions(1) { FullMode = BoundedChannelFullMode.DropOldest });
 
     public void OnClosed(ulong member)
     {
-        if (news.Leader is { HasResigned: false } leader && leader.MemberId == member && gate.NeedsNoLease(member))
+        if (contact.Leader is { HasResigned: false } leader && leader.MemberId == member && gate.NeedsNoLease(member))
         {
             _suspected.Writer.TryWrite(leader);
         }
@@ -39,9 +39,9 @@ internal sealed class LeaderWatch(RaftNode node, LeaderNews news, PeerClient cli
     {
         while (true)
         {
-            var left = news.LastRequest.RemainderOf(times.ElectionTimeout);
+            var left = contact.LastRequest.RemainderOf(times.ElectionTimeout);
             await Task.Delay(left > TimeSpan.Zero ? left + TimeSpan.FromMilliseconds(1) : times.ElectionTimeout / 2, stopping);
-            if (left > TimeSpan.Zero && !news.LastRequest.IsWithin(times.ElectionTimeout) && news.Leader is var leader)
+            if (left > TimeSpan.Zero && !contact.LastRequest.IsWithin(times.ElectionTimeout) && contact.Leader is var leader)
             {
                 await node.CampaignInTurn(leader.MemberId, leader.Term, stopping);
             }
@@ -56,14 +56,14 @@ internal sealed class LeaderWatch(RaftNode node, LeaderNews news, PeerClient cli
         while (await timer.WaitForNextTickAsync(stopping))
         {
             // A call to the previous leader may wait for a whole timeout, and must not delay the first one to its successor.
-            if (isVoter() && news.LastRequest.IsWithin(times.ElectionTimeout / 2) && (call.IsCompleted || called != news.Leader.MemberId))
+            if (isVoter() && contact.LastRequest.IsWithin(times.ElectionTimeout / 2) && (call.IsCompleted || called != contact.Leader.MemberId))
             {
-                called = news.Leader.MemberId;
+                called = contact.Leader.MemberId;
                 call = client.StatusOf(called, stopping);
             }
         }
     }
 
-    private async Task<bool> IsGone(LeaderNews.Contact leader, CancellationToken stopping) =>
-        news.Leader == leader && await client.StatusOf(leader.MemberId, stopping) is null;
+    private async Task<bool> IsGone(LeaderContact.Sender leader, CancellationToken stopping) =>
+        contact.Leader == leader && await client.StatusOf(leader.MemberId, stopping) is null;
 }

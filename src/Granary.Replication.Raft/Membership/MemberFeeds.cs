@@ -12,7 +12,7 @@ internal sealed class MemberFeeds(
     RaftOptions options,
     RaftLog log,
     ClusterView view,
-    LeaderNews news,
+    PublishedIndex published,
     NetworkTransport transport,
     EngineOutcome outcome,
     RaftTerm term,
@@ -29,21 +29,22 @@ internal sealed class MemberFeeds(
             _feeds[row.Id] = outcome.Run(_ => Feed(row.Id));
         }
 
-        PublishProgress(options.MemberId, log, state, term, news);
+        PublishProgress(options.MemberId, log, state, term, published);
     }
 
     public async ValueTask DisposeAsync() => await Task.WhenAll(_feeds.Values);
 
     /// <summary>Publishes the indexes up to which the members may trim their logs.</summary>
-    internal static void PublishProgress(ulong leader, RaftLog log, ClusterState state, RaftTerm term, LeaderNews news)
+    internal static void PublishProgress(ulong leader, RaftLog log, ClusterState state, RaftTerm term, PublishedIndex published)
     {
         // A witness that was down continues from any base.
         var matches = Receivers(leader, log, state).Where(row => !row.IsWitness || term.IsActive(row.Id))
             .Select(row => term.DispensableFor(row.Id));
-        news.Publish(0, 0, matches.Append(log.CommitIndex).Min(), SecuredIndex(leader, log, state, term));
+        published.Publish(0, 0, matches.Append(log.CommitIndex).Min(), SecuredIndex(leader, log, state, term));
     }
 
-    private static IEnumerable<MemberRow> Receivers(ulong leader, RaftLog log, ClusterState state) =>
+    /// <summary>The other members that have started, or that vote.</summary>
+    internal static IEnumerable<MemberRow> Receivers(ulong leader, RaftLog log, ClusterState state) =>
         state.Members.Where(row => row.Id != leader && (row.HasStarted() || log.Voters.Ids.Contains(row.Id)));
 
     // An entry survives the loss of any minority without the witnesses if a quorum of full voters has it, or all of them if they are fewer.
@@ -63,7 +64,7 @@ internal sealed class MemberFeeds(
         var learner = term.FeedOf(id);
         while (!over.IsCancellationRequested && view.Known.Find(id) is not null)
         {
-            var published = news.NextPublication;
+            var next = published.NextPublication;
             try
             {
                 if (log.Voters.Ids.Contains(id))
@@ -80,19 +81,19 @@ internal sealed class MemberFeeds(
                 else if (term.MatchOf(id) < log.Base.Index)
                 {
                     // The member is fetching a snapshot, and needs only heartbeats.
-                    published = Task.Delay(times.HeartbeatInterval, over);
+                    next = Task.Delay(times.HeartbeatInterval, over);
                 }
                 else if (view.Known.Find(id)?.IsReplica() is true)
                 {
-                    published = Task.WhenAll(published, Task.Delay(ReadReplicas.FeedPause(view.Known), over));
+                    next = Task.WhenAll(next, Task.Delay(ReadReplicas.FeedPause(view.Known), over));
                 }
             }
             catch (Exception exception) when (PeerConnection.IsFailure(exception))
             {
-                published = Task.Delay(times.HeartbeatInterval, over);
+                next = Task.Delay(times.HeartbeatInterval, over);
             }
 
-            await published.WaitAsync(times.HeartbeatInterval, over).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await next.WaitAsync(times.HeartbeatInterval, over).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
     }
 }

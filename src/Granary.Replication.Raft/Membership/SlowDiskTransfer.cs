@@ -36,7 +36,7 @@ internal sealed partial class SlowDiskTransfer(
     {
         var voters = log.Voters.Ids;
         var others = await Task.WhenAll(voters
-            .Where(id => id != options.MemberId && view.Known.Find(id) is { IsLeaving: false } && leadership.IsCaughtUp(seat.Term, id))
+            .Where(id => id != options.MemberId && view.Known.Find(id) is { IsLeaving: false } && seat.Term.IsCaughtUp(id))
             .Select(async id => (Id: id, Status: await client.StatusOf(id, stopping) ?? new())));
         var faster = others
             .Where(other => other.Status.FlushMicroseconds > 0 && other.Status.FlushMicroseconds < own.TotalMicroseconds / MinRatio)

@@ -18,7 +18,7 @@ internal static class MessageLimits
     private const int ChunkBytes = 1 << 30;
 
     /// <summary>A request has a batch of a few mebibytes, or one entry that must fit into a record of the receiver's journal.</summary>
-    public static int OfRequest(RaftEngineOptions options) => options.Journal(options.Directory.Path).MaxRecordBytes + EnvelopeBytes;
+    public static int OfRequest(int maxRecordBytes) => maxRecordBytes + EnvelopeBytes;
 
     public static int OfResponseTo(PeerRequest request) => request.BodyCase switch
     {

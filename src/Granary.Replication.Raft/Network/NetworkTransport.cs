@@ -6,7 +6,7 @@ using Granary.Replication.Raft.Wire;
 namespace Granary.Replication.Raft.Network;
 
 /// <summary>Carries Raft's requests over the peer protocol. A leader's requests also carry its publication.</summary>
-internal sealed class NetworkTransport(PeerClient client, LeaderNews news) : IRaftTransport
+internal sealed class NetworkTransport(PeerClient client, PublishedIndex published) : IRaftTransport
 {
     // The last published entry that each member was sent.
     private readonly ConcurrentDictionary<ulong, long> _announced = new();
@@ -16,8 +16,8 @@ internal sealed class NetworkTransport(PeerClient client, LeaderNews news) : IRa
         var message = RaftMessages.Encode(request);
         if (request is RaftRequest.Append or RaftRequest.Snapshot)
         {
-            message.Publication = news.Publication;
-            message.CommitSpans = news.EncodedSpans;
+            message.Publication = published.Publication;
+            message.CommitSpans = published.EncodedSpans;
             _announced[member] = message.Publication.Last.Index;
         }
 
@@ -29,11 +29,11 @@ internal sealed class NetworkTransport(PeerClient client, LeaderNews news) : IRa
     /// <summary>Sends the publication on its own, unless a request has carried it. The next heartbeat repeats it, so a failure is ignored.</summary>
     public async Task Announce(ulong member, TimeSpan timeout, CancellationToken cancellationToken)
     {
-        var publication = news.Publication;
+        var publication = published.Publication;
         if (_announced.GetValueOrDefault(member) < publication.Last.Index)
         {
             _announced[member] = publication.Last.Index;
-            var message = new PeerRequest { Publication = publication, CommitSpans = news.EncodedSpans };
+            var message = new PeerRequest { Publication = publication, CommitSpans = published.EncodedSpans };
             await client.TryCall(member, message, timeout, cancellationToken);
         }
     }

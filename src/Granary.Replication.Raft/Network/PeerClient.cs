@@ -1,4 +1,5 @@
 using System.Collections.Concurrent;
+using Granary.Replication.Engines;
 using Granary.Replication.Raft.Startup;
 using Granary.Replication.Raft.Wire;
 using Microsoft.Extensions.Logging;
@@ -6,7 +7,7 @@ using Microsoft.Extensions.Logging;
 namespace Granary.Replication.Raft.Network;
 
 /// <summary>Sends requests to other members. Concurrent requests use separate connections, so a snapshot never delays a heartbeat.</summary>
-internal sealed partial class PeerClient(PeerGate gate, RaftEngineOptions options, Action<ulong, WitnessLog> onWitnessLog, ILogger logger)
+internal sealed partial class PeerClient(IPeerGate gate, ClusterTimes times, Action<ulong, WitnessLog> onWitnessLog, ILogger logger)
     : IDisposable
 {
     private const int MaxIdleConnections = 4;
@@ -73,7 +74,7 @@ internal sealed partial class PeerClient(PeerGate gate, RaftEngineOptions option
 
     /// <summary>Returns a member's status, or null if it does not respond within the election timeout.</summary>
     public async Task<MemberStatus?> StatusOf(ulong member, CancellationToken cancellationToken) =>
-        (await TryCall(member, new PeerRequest { Status = new Empty() }, options.Times.ElectionTimeout, cancellationToken))?.Status;
+        (await TryCall(member, new PeerRequest { Status = new Empty() }, times.ElectionTimeout, cancellationToken))?.Status;
 
     public void Dispose()
     {
@@ -140,7 +141,7 @@ internal sealed partial class PeerClient(PeerGate gate, RaftEngineOptions option
 
     private async Task<PeerConnection> Connect(ulong member, string url, CancellationToken cancellationToken)
     {
-        var connection = await PeerConnection.Connect(url, gate.NewHello(), options.Security, cancellationToken);
+        var connection = await PeerConnection.Connect(url, gate.NewHello(), gate.Security, cancellationToken);
         var other = connection.Remote;
         var failure = other.Refusal != Refusal.None ? gate.Refused(other.Refusal, other)
             : other.MemberId != member ? new IOException($"member {other.MemberId:x} responds there")

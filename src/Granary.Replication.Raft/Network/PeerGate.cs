@@ -6,9 +6,11 @@ using Granary.Replication.Raft.Wire;
 namespace Granary.Replication.Raft.Network;
 
 /// <summary>Decides with which processes this member communicates, and remembers what they have stated about themselves.</summary>
-internal sealed class PeerGate(RaftEngineOptions options, Identity identity, ClusterView view, EngineOutcome outcome)
+internal sealed class PeerGate(RaftEngineOptions options, Identity identity, ClusterView view, EngineOutcome outcome) : IPeerGate
 {
     private readonly ConcurrentDictionary<ulong, Hello> _hellos = new();
+
+    public IPeerSecurity? Security => options.Security;
 
     public Hello NewHello(Refusal refusal = Refusal.None) => new()
     {
@@ -29,7 +31,6 @@ internal sealed class PeerGate(RaftEngineOptions options, Identity identity, Clu
     /// <summary>The URLs to try for a member. Those that it has stated itself cover a member that this one's log does not have yet.</summary>
     public IReadOnlyList<string> UrlsOf(ulong member) => [.. (view.Latest.Find(member)?.PeerUrls ?? []).Union(_hellos.GetValueOrDefault(member)?.PeerUrls ?? [])];
 
-    /// <summary>Checks the other side of a new connection.</summary>
     public Refusal Admit(Hello other)
     {
         var refusal = Check(other);
@@ -42,13 +43,22 @@ internal sealed class PeerGate(RaftEngineOptions options, Identity identity, Clu
     }
 
     /// <summary>A member with another data directory has forgotten its votes and acknowledgements, so Raft's guarantees would not hold with it.</summary>
-    public Refusal Check(Hello other) =>
-        other.ClusterId != identity.Cluster.ClusterId ? Refusal.OtherCluster
-        : view.Known.Removed.Contains(other.MemberId) ? Refusal.Removed
-        : view.Latest.Find(other.MemberId) is { DirectoryId: not 0 } row && row.DirectoryId != other.DirectoryId ? Refusal.OtherDirectory
-        : Refusal.None;
+    public Refusal Check(Hello other)
+    {
+        if (other.ClusterId != identity.Cluster.ClusterId)
+        {
+            return Refusal.OtherCluster;
+        }
 
-    /// <summary>Handles another member's refusal of this one, and returns the exception for the caller.</summary>
+        if (view.Known.Removed.Contains(other.MemberId))
+        {
+            return Refusal.Removed;
+        }
+
+        var knownDirectory = view.Latest.Find(other.MemberId)?.DirectoryId ?? 0;
+        return knownDirectory == 0 || knownDirectory == other.DirectoryId ? Refusal.None : Refusal.OtherDirectory;
+    }
+
     public IOException Refused(Refusal refusal, Hello other)
     {
         if (refusal == Refusal.Removed)

@@ -7,24 +7,23 @@ namespace Granary.Replication.Raft.Network;
 
 /// <summary>Serves the connections of other members.</summary>
 /// <param name="gate">Admits them.</param>
-/// <param name="options">This member's settings.</param>
+/// <param name="maxRequestBytes">The size limit of a request.</param>
 /// <param name="handle">Handles a member's request, and returns null if it has no response.</param>
 /// <param name="onClosed">Called when the connection of an admitted member has failed or was closed.</param>
 /// <param name="logger">Logs unexpected failures.</param>
 internal sealed partial class PeerServer(
-    PeerGate gate, RaftEngineOptions options, Func<ulong, PeerRequest, CancellationToken, Task<PeerResponse?>> handle,
+    IPeerGate gate, int maxRequestBytes, Func<ulong, PeerRequest, CancellationToken, Task<PeerResponse?>> handle,
     Action<ulong> onClosed, ILogger logger)
 {
     private static readonly TimeSpan HandshakeTimeout = TimeSpan.FromSeconds(10);
 
-    private readonly int _maxRequestBytes = MessageLimits.OfRequest(options);
     private readonly MessageThrottle _throttle = new(TimeProvider.System);
 
     public async Task Serve(Socket socket, CancellationToken stopping)
     {
         using var handshake = CancellationTokenSource.CreateLinkedTokenSource(stopping);
         handshake.CancelAfter(HandshakeTimeout);
-        using var connection = await PeerConnection.Accept(socket, options.Security, handshake.Token);
+        using var connection = await PeerConnection.Accept(socket, gate.Security, handshake.Token);
         var other = connection.Remote;
         var refusal = other.MemberId == 0 ? Refusal.None : gate.Admit(other);
         await connection.Send(gate.NewHello(refusal), handshake.Token);
@@ -39,11 +38,14 @@ internal sealed partial class PeerServer(
 
             while (refusal == Refusal.None)
             {
-                var request = await connection.Receive(PeerRequest.Parser, _maxRequestBytes, stopping);
+                var request = await connection.Receive(PeerRequest.Parser, maxRequestBytes, stopping);
 
                 // The member may have been removed since it connected.
                 refusal = gate.Check(other);
-                if ((refusal == Refusal.None ? await handle(other.MemberId, request, stopping) : new PeerResponse { Refusal = refusal }) is { } response)
+                var response = refusal == Refusal.None
+                    ? await handle(other.MemberId, request, stopping)
+                    : new PeerResponse { Refusal = refusal };
+                if (response is not null)
                 {
                     await connection.Send(response, stopping);
                 }

@@ -17,7 +17,8 @@ internal sealed partial class RaftLogEngine(
     RaftOptions options,
     RaftLog log,
     ClusterView view,
-    LeaderNews news,
+    PublishedIndex published,
+    LeaderContact contact,
     EngineOutcome outcome,
     Leadership leadership,
     ReplicaFetcher fetcher,
@@ -46,7 +47,7 @@ internal sealed partial class RaftLogEngine(
     /// <summary>Applies what is published now, before the role loop starts.</summary>
     public void CatchUp(CancellationToken cancellationToken)
     {
-        for (var through = news.ApplicableIndex; _replay.Index < through && _replay.Step(through) is null;)
+        for (var through = published.ApplicableIndex; _replay.Index < through && _replay.Step(through) is null;)
         {
             cancellationToken.ThrowIfCancellationRequested();
         }
@@ -67,12 +68,12 @@ internal sealed partial class RaftLogEngine(
             }
 
             var seat = leadership.Seat;
-            var through = news.ApplicableIndex;
+            var through = published.ApplicableIndex;
             if (_replay.Index < through && _replay.Step(through) is { } needed)
             {
-                fetcher.Require(needed, news.Leader.MemberId);
+                fetcher.Require(needed, contact.Leader.MemberId);
                 leadership.LastReady.Forget();
-                news.Wait(options.Times.HeartbeatInterval, cancellationToken);
+                published.Wait(options.Times.HeartbeatInterval, cancellationToken);
                 continue;
             }
 
@@ -81,14 +82,14 @@ internal sealed partial class RaftLogEngine(
             {
                 _isFollowing = false;
                 Log.Leads(logger, seat.Term.Number);
-                return new Term(seat, leadership, outcome, lost =>
-                    new RaftRecordLog(seat.Term, news, witnesses, replica.State.AppliedIndex, log.MaxPayloadBytes, lost));
+                return new ServedTerm(seat, leadership, outcome, lost =>
+                    new RaftRecordLog(seat.Term, published, witnesses, replica.State.AppliedIndex, log.MaxPayloadBytes, lost));
             }
 
             TrackLeader();
             if (_replay.Index >= through && !follower.CleanUp())
             {
-                news.Wait(options.Times.HeartbeatInterval, cancellationToken);
+                published.Wait(options.Times.HeartbeatInterval, cancellationToken);
             }
         }
     }
@@ -107,8 +108,9 @@ internal sealed partial class RaftLogEngine(
     // The record that starts a term names its leader. That member has published its silo before.
     private void TrackLeader()
     {
-        var (state, contact) = (replica.State, news.Leader);
-        var isCurrent = state.Term == contact.Term && contact.Term == log.Term && !contact.HasResigned;
+        var state = replica.State;
+        var sender = contact.Leader;
+        var isCurrent = state.Term == sender.Term && sender.Term == log.Term && !sender.HasResigned;
         if (_isFollowing && (!isCurrent || known.Leader.Term != state.Term))
         {
             _isFollowing = false;
@@ -119,7 +121,7 @@ internal sealed partial class RaftLogEngine(
         {
             _isFollowing = true;
             known.Begin(state.Term, state.LeaderId, leader.Id, leader.Silo, isOwn: false);
-            if (news.LastRequest.IsWithin(options.Times.HeartbeatInterval))
+            if (contact.LastRequest.IsWithin(options.Times.HeartbeatInterval))
             {
                 known.RecordHeartbeat();
             }
@@ -136,7 +138,8 @@ internal sealed partial class RaftLogEngine(
         }
     }
 
-    private sealed class Term(LeaderSeat seat, Leadership leadership, EngineOutcome outcome, Func<CancellationToken, IRecordLog> openLog)
+    private sealed class ServedTerm(
+        LeaderSeat seat, Leadership leadership, EngineOutcome outcome, Func<CancellationToken, IRecordLog> openLog)
         : ILeaderTerm
     {
         private readonly CancellationTokenSource _lost = CancellationTokenSource.CreateLinkedTokenSource(seat.Term.Lost, outcome.Ended);
@@ -165,7 +168,7 @@ internal sealed partial class RaftLogEngine(
 
         public bool TryHandOver()
         {
-            leadership.HandOver(seat.Term, mustBeReady: true).GetAwaiter().GetResult();
+            leadership.HandOver(seat).GetAwaiter().GetResult();
             return _lost.IsCancellationRequested;
         }
 

@@ -10,13 +10,13 @@ namespace Granary.Replication.Raft.Records;
 
 /// <summary>The log of one leader's term. A group of records becomes one Raft entry, or several if it is large.</summary>
 /// <param name="term">The term.</param>
-/// <param name="news">Receives the publications.</param>
+/// <param name="published">Receives the publications.</param>
 /// <param name="witnesses">Their logs limit what may be appended.</param>
 /// <param name="lastRecord">The last record of earlier terms.</param>
 /// <param name="maxPayloadBytes">The size limit of an entry.</param>
 /// <param name="lost">Canceled when appends must fail.</param>
 internal sealed class RaftRecordLog(
-    RaftTerm term, LeaderNews news, WitnessLogs witnesses, long lastRecord, int maxPayloadBytes, CancellationToken lost) : IRecordLog
+    RaftTerm term, PublishedIndex published, WitnessLogs witnesses, long lastRecord, int maxPayloadBytes, CancellationToken lost) : IRecordLog
 {
     // An entry must reach the followers within the election timeout.
     private const int EntryBytes = 2 << 20;
@@ -89,7 +89,7 @@ internal sealed class RaftRecordLog(
         return committed;
     }
 
-    public void MarkPublished() => news.Publish(_unpublished.Dequeue().Last.GetAwaiter().GetResult(), term.Number);
+    public void MarkPublished() => published.Publish(_unpublished.Dequeue().Last.GetAwaiter().GetResult(), term.Number);
 
     public void Recycle(long throughIndex)
     {

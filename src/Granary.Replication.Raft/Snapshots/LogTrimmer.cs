@@ -13,7 +13,7 @@ namespace Granary.Replication.Raft.Snapshots;
 /// caught up, because the transfer would otherwise repeat.
 /// A witness has no snapshot to offer instead, so it also keeps every entry that too few full voters have; see <see cref="WitnessLogs"/>.
 /// </remarks>
-internal sealed class LogTrimmer(RaftEngineOptions options, RaftLog log, LeaderNews news, StoredReplica stored, ReplicaSender sender)
+internal sealed class LogTrimmer(RaftEngineOptions options, RaftLog log, PublishedIndex published, StoredReplica stored, ReplicaSender sender)
 {
     // Short, so that most entries are garbage before they reach the oldest generation.
     private static readonly TimeSpan Interval = TimeSpan.FromMilliseconds(100);
@@ -38,7 +38,7 @@ internal sealed class LogTrimmer(RaftEngineOptions options, RaftLog log, LeaderN
         {
             CheckForCatchUp();
             var applied = options.IsWitness ? long.MaxValue : stored.Replica?.State.AppliedIndex ?? StoredReplica.Nothing;
-            _bytesSinceCheckpoint += Trim(log, news.Publication, applied, Limit, options.IsWitness);
+            _bytesSinceCheckpoint += Trim(log, published.Publication, applied, Limit, options.IsWitness);
             if (Interlocked.Exchange(ref _isFlushRequested, false) || _bytesSinceCheckpoint > UsualLimit / 2)
             {
                 // The replica has applied everything up to this base, so the flush covers it.
@@ -56,7 +56,7 @@ internal sealed class LogTrimmer(RaftEngineOptions options, RaftLog log, LeaderN
     private void CheckForCatchUp()
     {
         _commitAtTransfer = sender.IsInUse ? _commitAtTransfer ?? log.CommitIndex : null;
-        if (news.Publication.ReplicatedIndex > _commitAtTransfer && log.SizeBytes <= UsualLimit)
+        if (published.Publication.ReplicatedIndex > _commitAtTransfer && log.SizeBytes <= UsualLimit)
         {
             sender.OnAllCaughtUp();
             _commitAtTransfer = null;

@@ -24,7 +24,7 @@ internal sealed partial class ReplicaFetcher(
     LogTrimmer trimmer,
     PeerClient client,
     ClusterView view,
-    LeaderNews news,
+    PublishedIndex published,
     EngineOutcome outcome,
     ILogger logger) : ISnapshotFetcher
 {
@@ -143,7 +143,7 @@ internal sealed partial class ReplicaFetcher(
             {
                 if (await spool.Write(Receive(source, record, stopping)))
                 {
-                    news.Wake();
+                    published.Wake();
                     return;
                 }
             }

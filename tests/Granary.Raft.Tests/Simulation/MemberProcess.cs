@@ -26,7 +26,7 @@ internal sealed class MemberProcess(SimulatedCluster cluster, SimulatedMember me
 
     public RaftNode Node { get; private set; } = null!;
 
-    public LeaderNews News { get; private set; } = null!;
+    public PublishedIndex Published { get; private set; } = null!;
 
     public bool IsWitness => Id == cluster.Witness;
 
@@ -42,7 +42,7 @@ internal sealed class MemberProcess(SimulatedCluster cluster, SimulatedMember me
     public async Task Start()
     {
         var options = new RaftOptions(Id, cluster.Times) { MaxBatchBytes = cluster.MaxBatchBytes, Clock = Clock, IsReluctant = IsWitness };
-        News = new LeaderNews(Log);
+        Published = new PublishedIndex(Log);
         Node = await RaftNode.Start(Log, options, this, this, NullLogger.Instance, Crashed);
         _running = Task.WhenAll(Task.Run(Apply), Task.Run(Lead));
     }
@@ -78,7 +78,7 @@ internal sealed class MemberProcess(SimulatedCluster cluster, SimulatedMember me
 
             var record = entries.Take((int)(_applied - before.Index)).Max(static entry => EntryPayload.GroupOf(entry)?.Last)
                 ?? EntryPayload.SummaryOf(before).LastRecord;
-            LogTrimmer.Trim(Log, News.Publication, IsWitness ? long.MaxValue : record, limit: 0, IsWitness);
+            LogTrimmer.Trim(Log, Published.Publication, IsWitness ? long.MaxValue : record, limit: 0, IsWitness);
 
             // A later base may be that of a snapshot which has arrived meanwhile.
             var last = Log.Base;
@@ -100,7 +100,7 @@ internal sealed class MemberProcess(SimulatedCluster cluster, SimulatedMember me
     {
         cluster.Checker.Published(index);
         ApplyThrough(index);
-        News.Publish(index, term);
+        Published.Publish(index, term);
     }
 
     /// <summary>Adopts the publication that a leader's request carries.</summary>
@@ -108,10 +108,10 @@ internal sealed class MemberProcess(SimulatedCluster cluster, SimulatedMember me
     {
         if (cluster.Publishes && publication is not null)
         {
-            News.Publish(publication.Last.Index, publication.Last.Term, publication.ReplicatedIndex, publication.SecuredIndex);
+            Published.Publish(publication.Last.Index, publication.Last.Term, publication.ReplicatedIndex, publication.SecuredIndex);
 
             // It may wait for a stalled disk, until the process crashes.
-            _ = News.Deliver(Crashed);
+            _ = Published.Deliver(Crashed);
         }
     }
 
@@ -171,8 +171,8 @@ internal sealed class MemberProcess(SimulatedCluster cluster, SimulatedMember me
     {
         while (true)
         {
-            var change = Task.WhenAny(Log.NextCommit, News.NextPublication);
-            ApplyThrough(cluster.Publishes ? News.ApplicableIndex : Log.CommitIndex);
+            var change = Task.WhenAny(Log.NextCommit, Published.NextPublication);
+            ApplyThrough(cluster.Publishes ? Published.ApplicableIndex : Log.CommitIndex);
             await change.WaitAsync(Crashed);
         }
     }
@@ -227,7 +227,7 @@ internal sealed class MemberProcess(SimulatedCluster cluster, SimulatedMember me
         var rows = cluster.Members.Select(one => new MemberRow { Id = one.Id, IsWitness = one.Id == cluster.Witness });
         while (cluster.Publishes)
         {
-            MemberFeeds.PublishProgress(Id, Log, new ClusterState { Members = { rows } }, term, News);
+            MemberFeeds.PublishProgress(Id, Log, new ClusterState { Members = { rows } }, term, Published);
             var successor = Log.Voters.Ids.FirstOrDefault(id => term.IsActive(id) && term.MatchOf(id) >= Log.CommitIndex);
             await (IsWitness && successor != 0 ? term.Resign(successor) : Task.CompletedTask);
             await Task.Delay(cluster.Times.HeartbeatInterval, over);

@@ -24,7 +24,7 @@ internal sealed class SimulatedNetwork(Func<ulong, MemberProcess?> processOf, Ch
     {
         await Task.Yield();
         sender.Crashed.ThrowIfCancellationRequested();
-        var publication = request is RaftRequest.Append or RaftRequest.Snapshot ? sender.News.Publication : null;
+        var publication = request is RaftRequest.Append or RaftRequest.Snapshot ? sender.Published.Publication : null;
         if (publication is not null)
         {
             checker.ActsAsLeader(request.From, request.Term);

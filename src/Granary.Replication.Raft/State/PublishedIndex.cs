@@ -1,23 +1,21 @@
 using Google.Protobuf;
 using Granary.Replication.Raft.Storage;
 using Granary.Replication.Raft.Wire;
-using Granary.Replication.Roles;
 using Granary.Storage.Replicas;
 
 namespace Granary.Replication.Raft.State;
 
-/// <summary>What this member knows from the current leader, which may be itself: which entries are published, and when it was last heard. It is thread-safe.</summary>
+/// <summary>The entries that the current leader, which may be this member, has published. It is thread-safe.</summary>
 /// <remarks>
 /// A follower applies an entry only after the leader has, although it may know earlier that the entry is committed. Otherwise a read at the leader, which
 /// waits for nothing, could return an older state than an earlier read at the follower.
 /// </remarks>
-internal sealed class LeaderNews(RaftLog log)
+internal sealed class PublishedIndex(RaftLog log)
 {
     private readonly Lock _gate = new();
     private readonly Signal _published = new();
     private readonly Signal _arrived = new();
     private volatile Publication _publication = new() { Last = new Position() };
-    private volatile Contact _contact = new(0, 0, HasResigned: false);
 
     /// <summary>The latest publication. It must not be modified.</summary>
     public Publication Publication => _publication;
@@ -27,18 +25,6 @@ internal sealed class LeaderNews(RaftLog log)
 
     /// <summary>Completes when a later entry is published.</summary>
     public Task NextPublication => _published.Next;
-
-    /// <summary>The latest other member that was heard as the leader.</summary>
-    public Contact Leader => _contact;
-
-    /// <summary>When that leader last sent a request.</summary>
-    public LastTime LastRequest { get; } = new();
-
-    /// <summary>When this member's log last matched that leader's.</summary>
-    public LastTime LastMatch { get; } = new();
-
-    /// <summary>Receives the term of each request from a leader.</summary>
-    public Action<long>? OnRequest { get; set; }
 
     /// <summary>The trace contexts that accompany publications; null until the replica is open, and on a witness.</summary>
     public RecentSpans? Spans { get; set; }
@@ -67,24 +53,6 @@ internal sealed class LeaderNews(RaftLog log)
         _published.Notify();
     }
 
-    public void RecordRequest(ulong leader, long term, bool hasResigned)
-    {
-        lock (_gate)
-        {
-            if (term > _contact.Term || (term == _contact.Term && hasResigned))
-            {
-                _contact = new Contact(leader, term, hasResigned);
-            }
-
-            if (term == _contact.Term)
-            {
-                LastRequest.Note();
-            }
-        }
-
-        OnRequest?.Invoke(term);
-    }
-
     /// <summary>Commits the published entries that this log has, and wakes the thread that applies them.</summary>
     public async Task Deliver(CancellationToken cancellationToken)
     {
@@ -96,8 +64,6 @@ internal sealed class LeaderNews(RaftLog log)
 
     public void Wake() => _arrived.Notify();
 
-    /// <summary>Blocks until there may be news. Only one thread may wait.</summary>
+    /// <summary>Blocks until there may be something to apply. Only one thread may wait.</summary>
     public void Wait(TimeSpan timeout, CancellationToken cancellationToken) => _arrived.Wait(timeout, cancellationToken);
-
-    public sealed record Contact(ulong MemberId, long Term, bool HasResigned);
 }
