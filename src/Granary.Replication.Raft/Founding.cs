@@ -38,7 +38,7 @@ public static partial class Founding
         }
 
         var summary = new LogSummary { Cluster = identity.Cluster, LastRecord = replica.AppliedIndex };
-        return options.Directory.Create(identity, options.Journal, log => log.Bootstrap(new VoterSet([replica.MemberId]), replica.Term, summary.ToByteArray()));
+        return options.Directory.Create(identity, options.Journal, log => log.Bootstrap(new VoterSet([replica.MemberId]), new TermNumber(replica.Term), summary.ToByteArray()));
     }
 
     /// <summary>Creates the Raft directory at a member's first start. It asks the other members first, because this one may have run before and lost its data.</summary>
@@ -129,9 +129,9 @@ public static partial class Founding
         if (others.Count > 0)
         {
             var groups = log.Read(log.Base.Index + 1, log.LastIndex, long.MaxValue).Entries.Select(EntryPayload.GroupOf);
-            var lastRecord = groups.Max(static group => group?.Last) ?? EntryPayload.SummaryOf(log.Base).LastRecord;
+            var lastRecord = groups.Max(static group => group?.Last) ?? EntryPayload.LastRecordOf(log.Base);
             var names = others.Select(static row => $"{(row.IsWitness ? "witness" : "member")} {row.Name} ({row.Id:x})");
-            LogDiscarded(logger, lastRecord, string.Join(", ", names));
+            LogDiscarded(logger, lastRecord.Value, string.Join(", ", names));
         }
     }
 
@@ -183,7 +183,7 @@ public static partial class Founding
     private static Task Found(RaftEngineOptions options, ClusterState cluster) => options.Directory.Create(
         NewIdentity(options, options.InitialCluster.IdOf(options.Name), cluster),
         options.Journal,
-        log => log.Bootstrap(new VoterSet(cluster.Members.Select(static row => row.Id)), summary: new LogSummary { Cluster = cluster }.ToByteArray()));
+        log => log.Bootstrap(new VoterSet(cluster.Members.Select(static row => row.Id)), term: 1, new LogSummary { Cluster = cluster }.ToByteArray()));
 
     // Returns the most recent state that any of the other members has.
     private static async Task<(StateResult? Found, string? Failure)> Discover(RaftEngineOptions options, CancellationToken cancellationToken)

@@ -34,10 +34,10 @@ internal sealed class PeerRequests(
             leadership.LastReached.Note();
         }
 
-        if (request.Publication is { Last: { } last } publication)
+        if (request.Publication is { Last: not null } publication)
         {
             published.Spans?.Import(request.CommitSpans.Span);
-            published.Publish(last.Index, last.Term, publication.ReplicatedIndex, publication.SecuredIndex);
+            published.Learn(publication);
 
             // Not awaited, because it may wait for the disk. The journal reports its own failure.
             _ = published.Deliver(stopping);

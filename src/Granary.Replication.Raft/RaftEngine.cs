@@ -159,7 +159,7 @@ public sealed class RaftEngine : IClusterEngine, IReplicaSource
             {
                 var isSettled = IsInTouch || (_member.Fetcher.Fetching.IsCompleted && clock.GetElapsedTime(start) > LeaderWait);
                 var last = _member.Log.Base;
-                var needed = EntryPayload.SummaryOf(last).LastRecord;
+                var needed = EntryPayload.LastRecordOf(last);
                 _member.Fetcher.Load(store, cancellationToken);
                 return last.Index > 0 && _member.Fetcher.Require(needed, _member.Contact.Leader.MemberId) && _member.Stored.Durable >= needed && isSettled;
             },

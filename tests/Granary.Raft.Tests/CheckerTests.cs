@@ -45,7 +45,7 @@ public sealed class CheckerTests
     [InlineData(1, 2, 3)]
     [InlineData(2, 1, 3)]
     [InlineData(2, 2, 4)]
-    public void A_base_must_be_applied_and_have_the_committed_term_and_voters(long applied, long term, ulong lastVoter)
+    public void A_base_must_be_applied_and_have_the_committed_term_and_voters(int applied, int term, ulong lastVoter)
     {
         _checker.Trimmed(1, AfterWrite, applied: 2);
         Assert.Empty(_checker.Violations);

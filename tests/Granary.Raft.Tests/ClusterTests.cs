@@ -1,5 +1,6 @@
 using Granary.Mvcc.Errors;
 using Granary.Raft.Tests.Simulation;
+using Granary.Replication;
 using Granary.Replication.Raft.Consensus;
 using Granary.Replication.Raft.Storage;
 using Granary.Replication.Raft.Transport;
@@ -16,7 +17,7 @@ public sealed class ClusterTests
     public async Task A_sole_voter_leads_a_new_term_after_each_start()
     {
         await using var cluster = new SimulatedCluster(1);
-        var terms = new List<long>();
+        var terms = new List<TermNumber>();
         for (var start = 0; start < 3; start++)
         {
             await cluster.Start(1);
@@ -193,14 +194,14 @@ public sealed class ClusterTests
         var addition = new RaftEntry(1, EntryKind.Voters, new VoterSet([1, 2]).Encode());
         using (var log = new RaftLog(cluster[1].Disk.Open))
         {
-            await log.Bootstrap(new VoterSet([1]));
+            await log.Bootstrap(new VoterSet([1]), term: 1);
             await log.Accept(2, [addition]);
             await log.Commit(2, Stop);
         }
 
         using (var log = new RaftLog(cluster[2].Disk.Open))
         {
-            await log.Bootstrap(new VoterSet([1]));
+            await log.Bootstrap(new VoterSet([1]), term: 1);
             await log.Accept(2, [addition, new RaftEntry(1, EntryKind.Data, default)]);
         }
 

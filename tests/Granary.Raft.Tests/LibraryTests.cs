@@ -3,6 +3,7 @@ using System.Threading.Channels;
 using DotNext.Net.Cluster.Consensus.Raft;
 using Granary.Mvcc.Errors;
 using Granary.Raft.Tests.Simulation;
+using Granary.Replication;
 using Granary.Replication.Engines;
 using Granary.Replication.Raft.Library;
 using Granary.Replication.Raft.Startup;
@@ -40,7 +41,7 @@ public sealed class LibraryTests : IAsyncLifetime, IRaftTransport
 
     public async ValueTask InitializeAsync()
     {
-        await _log.Bootstrap(new VoterSet([1, 2]));
+        await _log.Bootstrap(new VoterSet([1, 2]), term: 1);
         await _node.Start(isNew: false, Stop);
     }
 
@@ -110,7 +111,7 @@ public sealed class LibraryTests : IAsyncLifetime, IRaftTransport
     [Fact]
     public async Task An_append_that_matches_nothing_counts_as_a_heartbeat()
     {
-        Assert.False((await _node.Handle(Heartbeat with { PreviousIndex = long.MaxValue, PreviousTerm = 0, CommitIndex = 0 })).IsAccepted);
+        Assert.False((await _node.Handle(Heartbeat with { PreviousIndex = RaftIndex.MaxValue, PreviousTerm = 0, CommitIndex = 0 })).IsAccepted);
         Assert.Equal((2, 1, 2UL), (_log.Term, _log.LastIndex, _node.Leader?.MemberId));
     }
 
@@ -131,7 +132,7 @@ public sealed class LibraryTests : IAsyncLifetime, IRaftTransport
         var read = typeof(IPersistentState).Assembly.GetTypes()
             .SelectMany(static type => type.GetMethods(BindingFlags.Static | BindingFlags.Public | BindingFlags.NonPublic))
             .Single(static method => method.Name == "GetTermAsync");
-        Assert.Equal(0, await (ValueTask<long>)read.Invoke(null, [_node.AuditTrail, _log.LastIndex + 1, Stop])!);
+        Assert.Equal(0, await (ValueTask<long>)read.Invoke(null, [_node.AuditTrail, _log.LastIndex.Value + 1, Stop])!);
     }
 
     [Fact]
@@ -167,7 +168,7 @@ public sealed class LibraryTests : IAsyncLifetime, IRaftTransport
     {
         await Elect();
         var proposal = _node.Propose(new RaftEntry(2, EntryKind.Data, default), Stop);
-        long? termWhenCanceled = null;
+        TermNumber? termWhenCanceled = null;
         using var registration = (await NextAppend()).Canceled.Register(() => termWhenCanceled = _log.TermAt(3));
 
         await _node.Handle(Heartbeat with { Term = 3, PreviousIndex = 2, PreviousTerm = 2, Entries = [new(3, EntryKind.Data, default)] });

@@ -1,6 +1,7 @@
 using System.Collections.Concurrent;
 using Granary.Mvcc.Errors;
 using Granary.Raft.Tests.Simulation;
+using Granary.Replication;
 using Granary.Replication.Raft.Storage;
 using Granary.Replication.Raft.Transport;
 

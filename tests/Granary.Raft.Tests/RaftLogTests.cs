@@ -1,4 +1,5 @@
 using Granary.Log.Segments;
+using Granary.Replication;
 using Granary.Replication.Raft.Storage;
 using Microsoft.Extensions.Logging.Abstractions;
 
@@ -22,29 +23,29 @@ public sealed class RaftLogTests : IDisposable
         var log = Open();
         try
         {
-            await log.Bootstrap(new VoterSet([1, 2, 3]));
+            await log.Bootstrap(new VoterSet([1, 2, 3]), term: 1);
             for (var step = 0; step < Tier.Count(quick: 400, full: 4000); step++)
             {
-                var uncommitted = random.NextInt64(log.CommitIndex, log.LastIndex + 1) + 1;
+                var uncommitted = random.NextInt64(log.CommitIndex.Value, (log.LastIndex + 1).Value) + 1;
                 switch (random.Next(10))
                 {
                     case 0:
-                        await log.SaveVote(++term, vote = (ulong)random.Next(4));
-                        entries.RemoveRange((int)(uncommitted - first), (int)(log.LastIndex + 1 - uncommitted));
+                        await log.SaveVote(new TermNumber(++term), vote = (ulong)random.Next(4));
+                        entries.RemoveRange((int)(uncommitted - first), (int)(log.LastIndex.Value + 1 - uncommitted));
                         entries.Add(NewEntry());
-                        await log.Accept(uncommitted, [entries[^1]]);
+                        await log.Accept(new RaftIndex(uncommitted), [entries[^1]]);
                         break;
                     case 1 or 2:
-                        await log.Commit(uncommitted - 1, Stop);
-                        await log.TrimDurably(uncommitted - 1);
+                        await log.Commit(new RaftIndex(uncommitted - 1), Stop);
+                        await log.TrimDurably(new RaftIndex(uncommitted - 1));
                         entries.RemoveRange(0, (int)(uncommitted - first));
                         first = uncommitted;
                         break;
                     case 3:
-                        await log.SaveVote(++term, vote = 0);
+                        await log.SaveVote(new TermNumber(++term), vote = 0);
                         first = uncommitted + random.Next(3) + 1;
                         entries.Clear();
-                        await log.Install(new LogBase(first - 1, term, log.Voters));
+                        await log.Install(new LogBase(new RaftIndex(first - 1), new TermNumber(term), log.Voters));
                         break;
                     case 4:
                         log.Dispose();
@@ -56,11 +57,11 @@ public sealed class RaftLogTests : IDisposable
                         break;
                 }
 
-                Assert.Equal((term, vote, first - 1, "1, 2, 3"), (log.Term, log.VotedFor, log.Base.Index, $"{log.Voters}"));
-                Assert.Equal(entries.Select(Text), log.Read(first, long.MaxValue, long.MaxValue).Entries.Select(Text));
+                Assert.Equal((term, vote, first - 1, "1, 2, 3"), (log.Term.Value, log.VotedFor, log.Base.Index.Value, $"{log.Voters}"));
+                Assert.Equal(entries.Select(Text), log.Read(new RaftIndex(first), RaftIndex.MaxValue, long.MaxValue).Entries.Select(Text));
             }
 
-            await log.Install(new LogBase(log.LastIndex + 1, term, log.Voters));
+            await log.Install(new LogBase(log.LastIndex + 1, new TermNumber(term), log.Voters));
             Assert.InRange(Segments.Length, 1, 2);
         }
         finally
@@ -68,7 +69,7 @@ public sealed class RaftLogTests : IDisposable
             log.Dispose();
         }
 
-        RaftEntry NewEntry() => new(term, EntryKind.Data, random.GetItems<byte>([1, 2, 3], random.Next(3000)));
+        RaftEntry NewEntry() => new(new TermNumber(term), EntryKind.Data, random.GetItems<byte>([1, 2, 3], random.Next(3000)));
 
         static string Text(RaftEntry entry) => $"{entry.Term} {Convert.ToBase64String(entry.Payload.Span)}";
     }
@@ -78,7 +79,7 @@ public sealed class RaftLogTests : IDisposable
     {
         using (var log = Open())
         {
-            await log.Bootstrap(new VoterSet([1]));
+            await log.Bootstrap(new VoterSet([1]), term: 1);
             await log.Accept(2, [Voters(1, 2), Voters(1, 2, 3), Voters(1, 2, 3, 4)]);
         }
 
@@ -91,7 +92,7 @@ public sealed class RaftLogTests : IDisposable
     public async Task A_follower_that_accepts_a_voter_change_puts_the_previous_one_in_force()
     {
         using var log = Open();
-        await log.Bootstrap(new VoterSet([1, 2, 3]));
+        await log.Bootstrap(new VoterSet([1, 2, 3]), term: 1);
         await log.Accept(2, [Voters(1, 2, 3, 4), Voters(1, 2, 3, 4, 5)]);
         Assert.Equal(("1, 2, 3, 4", 2), ($"{log.Voters}", log.CommitIndex));
         await log.Accept(4, [Voters(2, 3, 4, 5)]);
@@ -102,7 +103,7 @@ public sealed class RaftLogTests : IDisposable
     public async Task A_snapshot_before_the_commit_index_changes_nothing()
     {
         using var log = Open();
-        await log.Bootstrap(new VoterSet([1]));
+        await log.Bootstrap(new VoterSet([1]), term: 1);
         await log.Accept(2, [.. Enumerable.Repeat(new RaftEntry(1, EntryKind.Data, default), 29)]);
         await log.Commit(20, Stop);
         await log.TrimDurably(20);
@@ -115,7 +116,7 @@ public sealed class RaftLogTests : IDisposable
     {
         using (var log = Open())
         {
-            await log.Bootstrap(new VoterSet([1]));
+            await log.Bootstrap(new VoterSet([1]), term: 1);
             await log.Accept(2, [.. Enumerable.Repeat(new RaftEntry(1, EntryKind.Data, new byte[3000]), 30)]);
         }
 

@@ -74,7 +74,7 @@ public sealed class RequestTests
     {
         await using var cluster = new SimulatedCluster(3) { Times = Slow };
         using var log = new RaftLog(cluster[1].Disk.Open);
-        await log.Bootstrap(new VoterSet([1, 2, 3]));
+        await log.Bootstrap(new VoterSet([1, 2, 3]), term: 1);
         var transport = new Recorder(static _ => throw new IOException("refused"));
         await using var node = await RaftNode.Start(log, new RaftOptions(1, Slow), transport, snapshots: null!, NullLogger.Instance, Stop);
         var entry = new RaftEntry(2, EntryKind.Data, default);
@@ -94,7 +94,7 @@ public sealed class RequestTests
     {
         await using var disks = new SimulatedCluster(2);
         using var log = new RaftLog(disks[1].Disk.Open);
-        await log.Bootstrap(new VoterSet([1, 2]));
+        await log.Bootstrap(new VoterSet([1, 2]), term: 1);
         var (options, transport) = (new RaftOptions(1, Slow), new Recorder(static _ => Task.CompletedTask));
         var promise = new VotePromise(Slow.ElectionTimeout, options.Clock);
         var node = new LibraryCluster(LibraryState.Create(log, options), log, options, transport, promise, NullLogger.Instance);
@@ -131,8 +131,8 @@ public sealed class RequestTests
 
         async Task AssertDoesNotCampaign()
         {
-            Assert.Equal(PreVoteResult.RejectedByFollower, (await voter.PreVoteAsync(log.Term, log.LastIndex, log.Term, Stop)).Value);
-            Assert.False((await voter.VoteAsync(log.Term + 1, log.LastIndex, log.Term, Stop)).Value);
+            Assert.Equal(PreVoteResult.RejectedByFollower, (await voter.PreVoteAsync(log.Term.Value, log.LastIndex.Value, log.Term.Value, Stop)).Value);
+            Assert.False((await voter.VoteAsync((log.Term + 1).Value, log.LastIndex.Value, log.Term.Value, Stop)).Value);
             Assert.Empty(transport.Sent);
         }
     }

@@ -130,7 +130,7 @@ public sealed class SafeguardTests
         var leader = await cluster.Converge();
         var followers = FollowersOf(cluster, leader);
         var (lagging, slow) = (followers[0], followers[2..]);
-        var victim = long.MaxValue;
+        var victim = RaftIndex.MaxValue;
         var released = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
         cluster.Network.BeforeDelivery = (to, request) =>
             to == lagging && leader.Log.LastIndex < victim && request is not RaftRequest.Ping ? throw new IOException("down")

@@ -1,4 +1,5 @@
 using Granary.Grains.Placement;
+using Granary.Replication;
 using Granary.Replication.Roles;
 using Orleans.Concurrency;
 using Orleans.GrainDirectory;
@@ -12,7 +13,7 @@ internal sealed class SessionGrain(ISessions sessions, ILeadership leadership) :
     public async ValueTask Add(Session session, CancellationToken cancellationToken)
     {
         // Until then the token's user might be unknown here, and the token would be treated as invalid.
-        await leadership.WaitForApplied(session.Index, cancellationToken);
+        await leadership.WaitForApplied(new RecordIndex(session.Index), cancellationToken);
         sessions.Add(session);
     }
 }

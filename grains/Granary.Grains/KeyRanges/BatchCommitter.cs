@@ -4,6 +4,7 @@ using Granary.Mvcc.Errors;
 using Granary.Mvcc.Evaluation;
 using Granary.Mvcc.Keys;
 using Granary.Protos;
+using Granary.Replication;
 using Granary.Replication.Commits;
 using Granary.Storage.Replicas;
 
@@ -238,7 +239,7 @@ internal sealed class BatchCommitter(
 
     private async ValueTask<bool> TryAppend(BatchEvaluation evaluation, ReplicaView view, IReadOnlyList<ActivityContext> traces)
     {
-        var batch = new CommitBatch(evaluation, view.State.AppliedIndex, term, ranges, traces);
+        var batch = new CommitBatch(evaluation, new RecordIndex(view.State.AppliedIndex), new TermNumber(term), ranges, traces);
         return await log.Append(batch) == AppendOutcome.Committed;
     }
 

@@ -2,6 +2,7 @@ using Google.Protobuf;
 using Granary.Grains.Placement;
 using Granary.Grains.Usage;
 using Granary.Grains.Watches;
+using Granary.Replication;
 using Granary.Replication.Commits;
 using Granary.Replication.Roles;
 using Granary.Storage.Replicas;
@@ -22,7 +23,7 @@ internal sealed class ReplicaGrain(Replica replica, ILeadership leadership, ICom
 
     public async ValueTask<ReplicaHash?> HashAt(long revision, CancellationToken cancellationToken)
     {
-        await leadership.WaitForRevision(revision, cancellationToken);
+        await leadership.WaitForRevision(new StoreRevision(revision), cancellationToken);
         using var view = replica.View();
         return leadership.MemberId == 0 || revision < view.CompactedRevision
             ? null

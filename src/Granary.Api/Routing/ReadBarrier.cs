@@ -2,6 +2,7 @@ using Granary.Grains.KeyRanges;
 using Granary.Grains.Replication;
 using Granary.Grains.Tracing;
 using Granary.Mvcc.Errors;
+using Granary.Replication;
 using Granary.Replication.Commits;
 using Granary.Replication.Roles;
 using Orleans.Runtime;
@@ -110,7 +111,7 @@ internal sealed class ReadBarrier(
             var grain = grains.GetGrain<IReplicationGrain>(KeyRangeGrainKey.OfKeyspace(leader.Term));
             var over = either.Token;
             var index = await responses.Hedge(leader, _ => grain.ReadIndex(over), over);
-            await leadership.WaitForApplied(index, either.Token);
+            await leadership.WaitForApplied(new RecordIndex(index), either.Token);
             return true;
         }
         catch (Exception exception) when (!timeout.IsCancellationRequested && IsLeaderGone(exception))

@@ -10,10 +10,10 @@ public sealed class LearnerFeed
     private readonly PeerLink _link;
     private readonly RaftLog _log;
     private readonly RaftOptions _options;
-    private readonly long _term;
-    private long _next;
+    private readonly TermNumber _term;
+    private RaftIndex _next;
 
-    internal LearnerFeed(PeerLink link, RaftLog log, RaftOptions options, long term) => (_link, _log, _options, _term, _next) = (link, log, options, term, log.CommitIndex + 1);
+    internal LearnerFeed(PeerLink link, RaftLog log, RaftOptions options, TermNumber term) => (_link, _log, _options, _term, _next) = (link, log, options, term, log.CommitIndex + 1);
 
     /// <summary>Sends the next entries, the base or a heartbeat.</summary>
     /// <returns>Whether the member still lacks entries that were committed before this call.</returns>
@@ -36,7 +36,7 @@ public sealed class LearnerFeed
             return false;
         }
 
-        _next = response.IsAccepted ? _next + slice.Entries.Count : Math.Min(_next - 1, response.LastPossibleMatch + 1);
+        _next = response.IsAccepted ? _next + slice.Entries.Count : RaftIndex.Min(_next - 1, response.LastPossibleMatch + 1);
         return _next <= commit;
     }
 }

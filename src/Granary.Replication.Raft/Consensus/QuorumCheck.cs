@@ -10,7 +10,7 @@ namespace Granary.Replication.Raft.Consensus;
 /// after a read has arrived, no later leader existed when it did. The voters of the first such leader would differ from these by one change
 /// at most, so the majorities overlap. Unlike a round of replication, a ping waits for no disk and for no large entry.
 /// </remarks>
-internal sealed class QuorumCheck(RaftLog log, RaftOptions options, long term, Func<ulong, PeerLink> newLink)
+internal sealed class QuorumCheck(RaftLog log, RaftOptions options, TermNumber term, Func<ulong, PeerLink> newLink)
 {
     private readonly Dictionary<ulong, PeerLink> _links = [];
 

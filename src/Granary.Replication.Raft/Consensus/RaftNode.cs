@@ -55,7 +55,7 @@ public sealed class RaftNode : IAsyncDisposable
 
     /// <summary>Starts an election early, because the leader of a term has exited. That leader must not have relied on its lease.</summary>
     /// <remarks>If the other voters still hear from it, they reject the pre-vote, so a mistake disturbs nothing.</remarks>
-    public async Task Replace(ulong leader, long term, CancellationToken cancellationToken)
+    public async Task Replace(ulong leader, TermNumber term, CancellationToken cancellationToken)
     {
         await _handler.ReleaseFrom(term, cancellationToken);
         await CampaignInTurn(leader, term, cancellationToken);
@@ -63,7 +63,7 @@ public sealed class RaftNode : IAsyncDisposable
 
     /// <summary>Campaigns to succeed the leader of a term, unless this member's promise to it is in force, or it has a successor.</summary>
     /// <remarks>The pauses between the attempts double until the library's timer takes over.</remarks>
-    public async Task CampaignInTurn(ulong leader, long term, CancellationToken cancellationToken)
+    public async Task CampaignInTurn(ulong leader, TermNumber term, CancellationToken cancellationToken)
     {
         // The voters take turns, so that they do not split the vote. An attempt fails if another voter has not noticed yet.
         var voters = _log.Voters.Ids.Where(id => id != leader).Order().ToList();

@@ -18,7 +18,7 @@ public sealed class RaftTerm
     private readonly LeaderConfirmation _confirmation;
     private readonly ReplicationPipeline _pipeline;
 
-    internal RaftTerm(LibraryCluster cluster, RaftLog log, RaftOptions options, long number, CancellationToken lost)
+    internal RaftTerm(LibraryCluster cluster, RaftLog log, RaftOptions options, TermNumber number, CancellationToken lost)
     {
         (_cluster, _log, _options, Number, Lost) = (cluster, log, options, number, lost);
         _lease = new LeaderLease(options.Times.ElectionTimeout, options.Clock, lost);
@@ -27,7 +27,7 @@ public sealed class RaftTerm
         Ended = Task.Run(RenewLease, CancellationToken.None);
     }
 
-    public long Number { get; }
+    public TermNumber Number { get; }
 
     /// <summary>Canceled when this member learns that it is no longer the leader.</summary>
     public CancellationToken Lost { get; }
@@ -50,20 +50,20 @@ public sealed class RaftTerm
 
     /// <summary>Appends an entry, and returns its index once a majority of the voters have it on disk.</summary>
     /// <exception cref="EtcdException">The entry is too large, or the term is over. If the outcome is unknown, a later leader may still commit the entry.</exception>
-    public Task<long> Propose(ReadOnlyMemory<byte> payload, CancellationToken cancellationToken) =>
+    public Task<RaftIndex> Propose(ReadOnlyMemory<byte> payload, CancellationToken cancellationToken) =>
         _cluster.Propose(new RaftEntry(Number, EntryKind.Data, payload), cancellationToken);
 
     /// <summary>
     /// Appends entries before it returns, and sends them without waiting for earlier ones. The result is the last index, once committed.
     /// </summary>
     /// <exception cref="EtcdException">As for <see cref="Propose"/>.</exception>
-    public Task<long> ProposePipelined(IEnumerable<byte[]> payloads, CancellationToken cancellationToken) =>
+    public Task<RaftIndex> ProposePipelined(IEnumerable<byte[]> payloads, CancellationToken cancellationToken) =>
         _pipeline.Propose(payloads, cancellationToken);
 
     /// <summary>The index up to which the log is no longer read for a member. The library's rounds lag behind the pipeline.</summary>
-    internal long DispensableFor(ulong member) =>
+    internal RaftIndex DispensableFor(ulong member) =>
         PipelineInterval is not null && _cluster.Members.FirstOrDefault(peer => peer.MemberId == member) is { } voter
-            ? Math.Min(MatchOf(member), voter.RoundEnd)
+            ? RaftIndex.Min(MatchOf(member), voter.RoundEnd)
             : MatchOf(member);
 
     /// <summary>Makes a running member a voter, after it has caught up with the log. It does nothing if the member already is one.</summary>
@@ -79,7 +79,7 @@ public sealed class RaftTerm
         cancellationToken);
 
     /// <summary>The last entry that another member has acknowledged in this term; 0 for none.</summary>
-    public long MatchOf(ulong member) => _cluster.Progress.MatchOf(member, Number);
+    public RaftIndex MatchOf(ulong member) => _cluster.Progress.MatchOf(member, Number);
 
     /// <summary>Whether another member has responded within the election timeout.</summary>
     public bool IsActive(ulong member) => _cluster.Progress.HasResponded(member, _options.Times.ElectionTimeout);

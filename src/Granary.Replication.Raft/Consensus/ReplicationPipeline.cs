@@ -10,7 +10,7 @@ namespace Granary.Replication.Raft.Consensus;
 /// The rounds continue while an entry is uncommitted. They repair what the pipeline does not handle: a failed or rejected request, a voter
 /// that lags, and a voter change.
 /// </remarks>
-internal sealed class ReplicationPipeline(LibraryCluster cluster, RaftLog log, RaftOptions options, long term, CancellationToken lost)
+internal sealed class ReplicationPipeline(LibraryCluster cluster, RaftLog log, RaftOptions options, TermNumber term, CancellationToken lost)
 {
     // Each entry costs a flush on every member, so more entries per round trip would gain little.
     private const int EntriesPerRoundTrip = 12;
@@ -34,9 +34,9 @@ internal sealed class ReplicationPipeline(LibraryCluster cluster, RaftLog log, R
     }
 
     /// <inheritdoc cref="RaftTerm.ProposePipelined"/>
-    public async Task<long> Propose(IEnumerable<byte[]> payloads, CancellationToken cancellationToken)
+    public async Task<RaftIndex> Propose(IEnumerable<byte[]> payloads, CancellationToken cancellationToken)
     {
-        var index = 0L;
+        RaftIndex index = 0;
         foreach (var payload in payloads)
         {
             cancellationToken.ThrowIfCancellationRequested();
@@ -64,7 +64,7 @@ internal sealed class ReplicationPipeline(LibraryCluster cluster, RaftLog log, R
     }
 
     // Returns null if the term is over.
-    private long? TryAppend(byte[] payload)
+    private RaftIndex? TryAppend(byte[] payload)
     {
         try
         {

@@ -20,10 +20,10 @@ internal sealed class AppendWindow(ulong member, PeerLink link, RaftLog log, Mem
 
     private readonly Lock _gate = new();
     private volatile Task _latest = Task.CompletedTask;
-    private long _term;
+    private TermNumber _term;
 
     // The last entry that was sent; 0 while it is unknown what the voter has.
-    private long _sent;
+    private RaftIndex _sent;
     private int _requests;
     private long _bytes;
     private int _limit = MaxRequests;
@@ -39,7 +39,7 @@ internal sealed class AppendWindow(ulong member, PeerLink link, RaftLog log, Mem
         lock (_gate)
         {
             var follows = _bytes <= MaxBytesAhead;
-            var last = follows ? _sent : Math.Min(_sent, progress.MatchOf(member, _term));
+            var last = follows ? _sent : RaftIndex.Min(_sent, progress.MatchOf(member, _term));
             var isSent = round.Entries.Count > 0 && _term == round.Term && last >= round.PreviousIndex + round.Entries.Count;
             return isSent && log.TermAt(last) is { } term
                 ? round with { PreviousIndex = last, PreviousTerm = term, Entries = [], IsPipelined = follows && _requests > 0 }
@@ -48,7 +48,7 @@ internal sealed class AppendWindow(ulong member, PeerLink link, RaftLog log, Mem
     }
 
     /// <summary>Records the index up to which the voter has accepted the log in a round; 0 if it has rejected the round.</summary>
-    public void OnRound(long term, long index)
+    public void OnRound(TermNumber term, RaftIndex index)
     {
         lock (_gate)
         {
@@ -60,16 +60,16 @@ internal sealed class AppendWindow(ulong member, PeerLink link, RaftLog log, Mem
     }
 
     /// <summary>Sends the entries that the voter lacks, as far as the window allows. Each response makes space for the rest.</summary>
-    public void Send(long term, Func<Task> onAccepted, CancellationToken lost)
+    public void Send(TermNumber term, Func<Task> onAccepted, CancellationToken lost)
     {
         lock (_gate)
         {
             while (_term == term && _sent > 0 && _requests < _limit && _bytes <= MaxBytesAhead
                 && log.TermAt(_sent) is { } previousTerm
-                && log.Read(_sent + 1, long.MaxValue, options.MaxBatchBytes).Entries is [_, ..] entries)
+                && log.Read(_sent + 1, RaftIndex.MaxValue, options.MaxBatchBytes).Entries is [_, ..] entries)
             {
                 var end = _sent + entries.Count;
-                var request = new RaftRequest.Append(options.MemberId, term, _sent, previousTerm, entries, Math.Min(log.CommitIndex, end))
+                var request = new RaftRequest.Append(options.MemberId, term, _sent, previousTerm, entries, RaftIndex.Min(log.CommitIndex, end))
                 {
                     IsPipelined = true,
                 };

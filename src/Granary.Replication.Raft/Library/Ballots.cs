@@ -9,7 +9,7 @@ internal sealed class Ballots
     private Ballot? _current;
 
     /// <summary>Returns the round to which a request belongs. The library asks each voter once per round.</summary>
-    public Ballot Join(long term, bool isPreVote, ulong voter, int voters)
+    public Ballot Join(TermNumber term, bool isPreVote, ulong voter, int voters)
     {
         lock (_gate)
         {
@@ -24,12 +24,12 @@ internal sealed class Ballots
         }
     }
 
-    internal sealed class Ballot((long Term, bool IsPreVote) round, int quorum)
+    internal sealed class Ballot((TermNumber Term, bool IsPreVote) round, int quorum)
     {
         private readonly TaskCompletionSource _won = new(TaskCreationOptions.RunContinuationsAsynchronously);
         private int _granted;
 
-        public (long Term, bool IsPreVote) Round => round;
+        public (TermNumber Term, bool IsPreVote) Round => round;
 
         public Task Won => _won.Task;
 

@@ -13,7 +13,7 @@ internal sealed class LibraryBatch(LogSlice slice, bool isPartial) : IReadOnlyLi
     public bool IsPartial => isPartial;
 
     /// <summary>The last entry that the library asked for.</summary>
-    public long RequestedEnd { get; init; }
+    public RaftIndex RequestedEnd { get; init; }
 
     public int Count => slice.Snapshot is null ? slice.Entries.Count : 1;
 

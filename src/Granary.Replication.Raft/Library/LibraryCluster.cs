@@ -55,7 +55,7 @@ internal sealed class LibraryCluster : RaftCluster<Peer>
     private bool HasCurrentVoters => ReferenceEquals(_appliedVoters, _log.Voters);
 
     private bool IsDeferring =>
-        _log.Term <= Interlocked.Read(ref _transferredTerm) && _transferred.IsWithin(_options.Times.ElectionTimeout / 2);
+        _log.Term.Value <= Interlocked.Read(ref _transferredTerm) && _transferred.IsWithin(_options.Times.ElectionTimeout / 2);
 
     /// <summary>Whether an exception of the library means that this member is no longer the leader.</summary>
     public static bool IsEndOfTerm(Exception exception) => exception is NotLeaderException or ObjectDisposedException;
@@ -90,7 +90,7 @@ internal sealed class LibraryCluster : RaftCluster<Peer>
     }
 
     /// <summary>Returns whether this member is the leader and has committed the first entry of its term.</summary>
-    public bool TryGetLeadership(out long term, out CancellationToken lost)
+    public bool TryGetLeadership(out TermNumber term, out CancellationToken lost)
     {
         // Not the log's term: the library stores a higher term before it steps down, and a proposal in that term would impersonate its leader.
         lost = LeadershipToken;
@@ -99,7 +99,7 @@ internal sealed class LibraryCluster : RaftCluster<Peer>
     }
 
     /// <summary>Appends an entry, and returns its index once it is committed.</summary>
-    public async Task<long> Propose(RaftEntry proposal, CancellationToken cancellationToken)
+    public async Task<RaftIndex> Propose(RaftEntry proposal, CancellationToken cancellationToken)
     {
         var entry = new LibraryEntry(proposal);
         try
@@ -165,9 +165,9 @@ internal sealed class LibraryCluster : RaftCluster<Peer>
 
     /// <summary>Leaves the election after a term to its leader's chosen successor, for half an election timeout.</summary>
     /// <remarks>A resignation ends the promises, so a campaign that is still pending from an earlier election could win first.</remarks>
-    public void DeferToSuccessor(long term)
+    public void DeferToSuccessor(TermNumber term)
     {
-        Interlocked.Exchange(ref _transferredTerm, term);
+        Interlocked.Exchange(ref _transferredTerm, term.Value);
         _transferred.Note();
     }
 
@@ -195,9 +195,9 @@ internal sealed class LibraryCluster : RaftCluster<Peer>
     }
 
     /// <summary>Called when a follower rejects this leader's entries.</summary>
-    public void OnRejected(long term)
+    public void OnRejected(TermNumber term)
     {
-        if (Interlocked.Exchange(ref _rejectedTerm, term) != term)
+        if (Interlocked.Exchange(ref _rejectedTerm, term.Value) != term.Value)
         {
             _ = CommitFirstEntry();
         }
@@ -208,7 +208,7 @@ internal sealed class LibraryCluster : RaftCluster<Peer>
     /// <summary>A link that does not count as progress, because a member with a stalled disk also responds to pings.</summary>
     public PeerLink NewPingLink(ulong member) => new(_transport, _options.MemberId, member, _options.Times, new MemberProgress());
 
-    public RaftRequest.PreVote NewPreVote(long lastIndex, long lastTerm)
+    public RaftRequest.PreVote NewPreVote(RaftIndex lastIndex, TermNumber lastTerm)
     {
         var committed = _log.LastCommitted;
         return new RaftRequest.PreVote(_options.MemberId, _log.Term, lastIndex, lastTerm, committed);
@@ -220,12 +220,12 @@ internal sealed class LibraryCluster : RaftCluster<Peer>
     /// count itself as a voter does not campaign, but rejects candidates with a shorter log. That blocks the election if it has removed itself and the others
     /// do not know that this is committed, or if it was added and does not know.
     /// </remarks>
-    public async Task LearnFromPreVote(long term, (long Index, long Term) committed, CancellationToken cancellationToken)
+    public async Task LearnFromPreVote(TermNumber term, (RaftIndex Index, TermNumber Term) committed, CancellationToken cancellationToken)
     {
         if (term > _log.Term)
         {
             // A vote request that no log can satisfy only raises the term. The library ignores it while there is a leader.
-            await VoteAsync(AnyKnownMember(), term, lastLogIndex: -1, lastLogTerm: -1, stateVersion: 0, cancellationToken);
+            await VoteAsync(AnyKnownMember(), term.Value, lastLogIndex: -1, lastLogTerm: -1, stateVersion: 0, cancellationToken);
         }
 
         // The term must be adopted first: from then on, every leader that this member accepts has the committed entry.
@@ -236,8 +236,8 @@ internal sealed class LibraryCluster : RaftCluster<Peer>
     {
         ForgetLeader();
         await LearnFromPreVote(request.Term, request.Committed, CancellationToken.None);
-        var result = await PreVoteAsync(AnyKnownMember(), request.Term + 1, request.LastIndex, request.LastTerm, stateVersion: 0, CancellationToken.None);
-        return new RaftResponse(result.Term, result.Value == PreVoteResult.Accepted);
+        var result = await PreVoteAsync(AnyKnownMember(), (request.Term + 1).Value, request.LastIndex.Value, request.LastTerm.Value, stateVersion: 0, CancellationToken.None);
+        return new RaftResponse(new TermNumber(result.Term), result.Value == PreVoteResult.Accepted);
     }
 
     /// <summary>Handles a vote request. Only one may be in progress at a time.</summary>
@@ -245,25 +245,25 @@ internal sealed class LibraryCluster : RaftCluster<Peer>
     {
         ForgetLeader();
         _state.Candidate = request.From;
-        var result = await VoteAsync(AnyKnownMember(), request.Term, request.LastIndex, request.LastTerm, stateVersion: 0, CancellationToken.None);
-        return new RaftResponse(result.Term, result.Value);
+        var result = await VoteAsync(AnyKnownMember(), request.Term.Value, request.LastIndex.Value, request.LastTerm.Value, stateVersion: 0, CancellationToken.None);
+        return new RaftResponse(new TermNumber(result.Term), result.Value);
     }
 
     public async Task<RaftResponse> Handle(RaftRequest.Append request)
     {
         var entries = new LogEntryProducer<LibraryEntry>(new LibraryBatch(new LogSlice(null, request.Entries), isPartial: false));
         var result = await AppendEntriesAsync(
-            Peer.IdOf(request.From), request.Term, entries, request.PreviousIndex, request.PreviousTerm, request.CommitIndex, stateVersion: 0, CancellationToken.None);
+            Peer.IdOf(request.From), request.Term.Value, entries, request.PreviousIndex.Value, request.PreviousTerm.Value, request.CommitIndex.Value, stateVersion: 0, CancellationToken.None);
         return ResponseOf(result.Term, result.Value.Result);
     }
 
     public async Task<RaftResponse> Handle(RaftRequest.Snapshot request)
     {
-        var result = await InstallSnapshotAsync(Peer.IdOf(request.From), request.Term, LibraryEntry.Of(request.Base), request.Base.Index, stateVersion: 0, CancellationToken.None);
+        var result = await InstallSnapshotAsync(Peer.IdOf(request.From), request.Term.Value, LibraryEntry.Of(request.Base), request.Base.Index.Value, stateVersion: 0, CancellationToken.None);
         return ResponseOf(result.Term, result.Value);
     }
 
-    private static RaftResponse ResponseOf(long term, HeartbeatResult result) => new(term, result is HeartbeatResult.Replicated or HeartbeatResult.ReplicatedWithLeaderTerm);
+    private static RaftResponse ResponseOf(long term, HeartbeatResult result) => new(new TermNumber(term), result is HeartbeatResult.Replicated or HeartbeatResult.ReplicatedWithLeaderTerm);
 
     // The library votes only for members of its own list. A lagging voter does not know a new one, which may be the only member that can be elected.
     private ClusterMemberId AnyKnownMember() => Members.FirstOrDefault()?.Id ?? default;

@@ -12,9 +12,9 @@ internal sealed class LibraryEntry(RaftEntry entry, LogBase? snapshot = null) : 
     public LogBase? Snapshot => snapshot;
 
     /// <summary>The index of a proposal once the log has accepted it; otherwise 0.</summary>
-    public long Index { get; set; }
+    public RaftIndex Index { get; set; }
 
-    public long Term => entry.Term;
+    public long Term => entry.Term.Value;
 
     public bool IsSnapshot => snapshot is not null;
 
@@ -29,7 +29,7 @@ internal sealed class LibraryEntry(RaftEntry entry, LogBase? snapshot = null) : 
     /// <summary>Converts any entry, including those that the library creates itself.</summary>
     public static async ValueTask<RaftEntry> Convert<T>(T entry, CancellationToken cancellationToken)
         where T : IRaftLogEntry =>
-        (entry as LibraryEntry)?.Entry ?? new RaftEntry(entry.Term, entry.IsConfiguration ? EntryKind.Voters : EntryKind.Data, await entry.ToByteArrayAsync(token: cancellationToken));
+        (entry as LibraryEntry)?.Entry ?? new RaftEntry(new TermNumber(entry.Term), entry.IsConfiguration ? EntryKind.Voters : EntryKind.Data, await entry.ToByteArrayAsync(token: cancellationToken));
 
     ValueTask IDataTransferObject.WriteToAsync<TWriter>(TWriter writer, CancellationToken token) => writer.WriteAsync(entry.Payload, null, token);
 }

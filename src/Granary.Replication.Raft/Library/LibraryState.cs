@@ -29,17 +29,17 @@ internal sealed class LibraryState : WriteAheadLog, IPersistentState
     public ulong Candidate { get; set; }
 
     /// <summary>The last term in which this member was a candidate.</summary>
-    public long CampaignTerm => Interlocked.Read(ref _campaignTerm);
+    public TermNumber CampaignTerm => new(Interlocked.Read(ref _campaignTerm));
 
-    long IPersistentState.Term => _log.Term;
+    long IPersistentState.Term => _log.Term.Value;
 
     int IPersistentState.Version => 0;
 
     bool IAuditTrail.IsLogEntryLengthAlwaysPresented => true;
 
-    long IAuditTrail.LastEntryIndex => _log.LastIndex;
+    long IAuditTrail.LastEntryIndex => _log.LastIndex.Value;
 
-    long IAuditTrail.LastCommittedEntryIndex => _log.CommitIndex;
+    long IAuditTrail.LastCommittedEntryIndex => _log.CommitIndex.Value;
 
     [System.Diagnostics.CodeAnalysis.SuppressMessage("Usage", "CA1816", Justification = "The base class's finalizer must not run on an object that it has not initialized.")]
     public static LibraryState Create(RaftLog log, RaftOptions options)
@@ -51,10 +51,10 @@ internal sealed class LibraryState : WriteAheadLog, IPersistentState
     }
 
     /// <summary>Starts the next term with a vote for this member, and returns the term.</summary>
-    public async ValueTask<long> StartCampaign()
+    public async ValueTask<TermNumber> StartCampaign()
     {
         var term = _log.Term + 1;
-        Interlocked.Exchange(ref _campaignTerm, term);
+        Interlocked.Exchange(ref _campaignTerm, term.Value);
         await _log.SaveVote(term, _options.MemberId);
         return term;
     }
@@ -63,24 +63,25 @@ internal sealed class LibraryState : WriteAheadLog, IPersistentState
 
     ValueTask IPersistentState.UpdateVotedForAsync(ClusterMemberId member, CancellationToken token) => new(_log.SaveVote(_log.Term, Candidate));
 
-    ValueTask<long> IPersistentState.IncrementTermAsync(ClusterMemberId member, CancellationToken token) => StartCampaign();
+    async ValueTask<long> IPersistentState.IncrementTermAsync(ClusterMemberId member, CancellationToken token) =>
+        (await StartCampaign()).Value;
 
-    ValueTask IPersistentState.UpdateTermAsync(long term, bool resetLastVote, CancellationToken token) => new(_log.SaveVote(term, resetLastVote ? 0 : _log.VotedFor));
+    ValueTask IPersistentState.UpdateTermAsync(long term, bool resetLastVote, CancellationToken token) => new(_log.SaveVote(new TermNumber(term), resetLastVote ? 0 : _log.VotedFor));
 
     Task IAuditTrail.InitializeAsync(CancellationToken token) => Task.CompletedTask;
 
     // To the library, an entry is applied when it is committed. The state machine applies it later.
-    ValueTask IAuditTrail.WaitForApplyAsync(long index, CancellationToken token) => new(_log.WaitForCommit(index, token));
+    ValueTask IAuditTrail.WaitForApplyAsync(long index, CancellationToken token) => new(_log.WaitForCommit(new RaftIndex(index), token));
 
     ValueTask IAuditTrail.WaitForApplyAsync(CancellationToken token) => new(_log.NextCommit.WaitAsync(token));
 
-    ValueTask<long> IAuditTrail.CommitAsync(long endIndex, CancellationToken token) => _log.Commit(endIndex, token);
+    ValueTask<long> IAuditTrail.CommitAsync(long endIndex, CancellationToken token) => _log.Commit(new RaftIndex(endIndex), token);
 
     async ValueTask<long> IAuditTrail<IRaftLogEntry>.AppendAsync<T>(T entry, CancellationToken token)
     {
         var index = _log.TryPropose(await LibraryEntry.Convert(entry, token)) ?? throw new NotLeaderException();
         (entry as LibraryEntry)?.Index = index;
-        return index;
+        return index.Value;
     }
 
     ValueTask IAuditTrail<IRaftLogEntry>.AppendAsync<T>(T entry, long startIndex, CancellationToken token) =>
@@ -94,7 +95,7 @@ internal sealed class LibraryState : WriteAheadLog, IPersistentState
             accepted.Add(await LibraryEntry.Convert(entries.Current, token));
         }
 
-        await _log.Accept(startIndex, accepted).WaitAsync(token);
+        await _log.Accept(new RaftIndex(startIndex), accepted).WaitAsync(token);
     }
 
     ValueTask<TResult> IAuditTrail.ReadAsync<TResult>(ILogEntryConsumer<ILogEntry, TResult> reader, long startIndex, long endIndex, CancellationToken token) =>
@@ -102,14 +103,14 @@ internal sealed class LibraryState : WriteAheadLog, IPersistentState
 
     ValueTask<TResult> IAuditTrail<IRaftLogEntry>.ReadAsync<TResult>(ILogEntryConsumer<IRaftLogEntry, TResult> reader, long startIndex, long endIndex, CancellationToken token)
     {
-        var slice = _log.Read(startIndex, endIndex, _options.MaxBatchBytes);
+        var slice = _log.Read(new RaftIndex(startIndex), new RaftIndex(endIndex), _options.MaxBatchBytes);
         if (startIndex == endIndex && slice is { Snapshot: null, Entries: [] })
         {
             // The library reads the last entry's term without a lock, and stops for good if a cut has removed that entry meanwhile. Term 0 wins no vote.
             slice = new LogSlice(null, [new RaftEntry(0, EntryKind.Data, default)]);
         }
 
-        var batch = new LibraryBatch(slice, isPartial: startIndex + slice.Entries.Count <= endIndex) { RequestedEnd = endIndex };
-        return reader.ReadAsync<LibraryEntry, LibraryBatch>(batch, slice.Snapshot?.Index, token);
+        var batch = new LibraryBatch(slice, isPartial: startIndex + slice.Entries.Count <= endIndex) { RequestedEnd = new RaftIndex(endIndex) };
+        return reader.ReadAsync<LibraryEntry, LibraryBatch>(batch, slice.Snapshot?.Index.Value, token);
     }
 }

@@ -20,7 +20,7 @@ internal sealed class Peer(LibraryCluster cluster, RaftLog log, ulong memberId, 
     private IRaftClusterMember.ReplicationState _state;
 
     // The end of the last request that the voter has accepted.
-    private (long Term, long Index) _acknowledged;
+    private (TermNumber Term, RaftIndex Index) _acknowledged;
 
     private long _roundEnd;
 
@@ -42,7 +42,7 @@ internal sealed class Peer(LibraryCluster cluster, RaftLog log, ulong memberId, 
     public AppendWindow? Window { get; } = link is null ? null : new AppendWindow(memberId, link, log, cluster.Progress, options);
 
     /// <summary>The index after which the library's next round for this voter starts to read.</summary>
-    public long RoundEnd => Volatile.Read(ref _roundEnd);
+    public RaftIndex RoundEnd => new(Volatile.Read(ref _roundEnd));
 
     public ClusterMemberId Id { get; } = IdOf(memberId);
 
@@ -69,44 +69,49 @@ internal sealed class Peer(LibraryCluster cluster, RaftLog log, ulong memberId, 
 
     public async Task<Result<PreVoteResult>> PreVoteAsync(long term, long lastLogIndex, long lastLogTerm, CancellationToken token)
     {
-        var response = await AskForVote(term, cluster.NewPreVote(lastLogIndex, lastLogTerm), token);
+        var request = cluster.NewPreVote(new RaftIndex(lastLogIndex), new TermNumber(lastLogTerm));
+        var response = await AskForVote(new TermNumber(term), request, token);
         await cluster.LearnFromPreVote(response.Term, response.Committed, token);
-        return new() { Term = response.Term, Value = response.IsAccepted ? PreVoteResult.Accepted : PreVoteResult.RejectedByFollower };
+        return new() { Term = response.Term.Value, Value = response.IsAccepted ? PreVoteResult.Accepted : PreVoteResult.RejectedByFollower };
     }
 
     public async Task<Result<bool>> VoteAsync(long term, long lastLogIndex, long lastLogTerm, CancellationToken token)
     {
-        var response = await AskForVote(term, new RaftRequest.Vote(options.MemberId, term, lastLogIndex, lastLogTerm), token);
-        return new() { Term = response.Term, Value = response.IsAccepted };
+        var request = new RaftRequest.Vote(options.MemberId, new TermNumber(term), new RaftIndex(lastLogIndex), new TermNumber(lastLogTerm));
+        var response = await AskForVote(request.Term, request, token);
+        return new() { Term = response.Term.Value, Value = response.IsAccepted };
     }
 
     async Task<Result<ReplicationStatus>> IRaftClusterMember.AppendEntriesAsync<TEntry, TList>(
         long term, TList entries, long prevLogIndex, long prevLogTerm, long commitIndex, CancellationToken token)
     {
         var batch = (LibraryBatch)(object)entries;
-        var request = new RaftRequest.Append(options.MemberId, term, prevLogIndex, prevLogTerm, batch.Entries, commitIndex);
+        var previousIndex = new RaftIndex(prevLogIndex);
+        var previousTerm = new TermNumber(prevLogTerm);
+        var request = new RaftRequest.Append(
+            options.MemberId, new TermNumber(term), previousIndex, previousTerm, batch.Entries, new RaftIndex(commitIndex));
         var response = await Replicate(request, batch, token);
         if (!response.IsAccepted)
         {
-            cluster.OnRejected(term);
+            cluster.OnRejected(request.Term);
         }
         else
         {
             Volatile.Write(ref _roundEnd, prevLogIndex + batch.Entries.Count);
         }
 
-        var lastTerm = batch.Entries.Count > 0 ? batch.Entries[^1].Term : prevLogTerm;
-        var result = ResultOf(response, lastTerm == term, batch.IsPartial);
+        var lastTerm = batch.Entries.Count > 0 ? batch.Entries[^1].Term : previousTerm;
+        var result = ResultOf(response, lastTerm == request.Term, batch.IsPartial);
         _isCatchingUp = result != HeartbeatResult.ReplicatedWithLeaderTerm;
-        return new() { Term = response.Term, Value = new() { Result = result, LastIndex = response.LastPossibleMatch } };
+        return new() { Term = response.Term.Value, Value = new() { Result = result, LastIndex = response.LastPossibleMatch.Value } };
     }
 
     public async Task<Result<HeartbeatResult>> InstallSnapshotAsync(
         long term, IRaftLogEntry snapshot, long snapshotIndex, IDataTransferObject configuration, long configurationVersion, CancellationToken token)
     {
-        var response = await Send(new RaftRequest.Snapshot(options.MemberId, term, ((LibraryEntry)snapshot).Snapshot!), token);
+        var response = await Send(new RaftRequest.Snapshot(options.MemberId, new TermNumber(term), ((LibraryEntry)snapshot).Snapshot!), token);
         _isCatchingUp = true;
-        return new() { Term = response.Term, Value = ResultOf(response, snapshot.Term == term, isPartial: true) };
+        return new() { Term = response.Term.Value, Value = ResultOf(response, snapshot.Term == term, isPartial: true) };
     }
 
     public ValueTask CancelPendingRequestsAsync() => default;
@@ -123,7 +128,7 @@ internal sealed class Peer(LibraryCluster cluster, RaftLog log, ulong memberId, 
 
     private static NotSupportedException Unused() => new("Granary does not use this part of the consensus library.");
 
-    private async Task<RaftResponse> AskForVote(long term, RaftRequest request, CancellationToken token)
+    private async Task<RaftResponse> AskForVote(TermNumber term, RaftRequest request, CancellationToken token)
     {
         var ballot = cluster.Ballots.Join(term, request is RaftRequest.PreVote, memberId, log.Voters.Ids.Count);
 
@@ -148,10 +153,16 @@ internal sealed class Peer(LibraryCluster cluster, RaftLog log, ulong memberId, 
 
     // The library commits the median of the indexes acknowledged so far in a round, not of all voters. That is safe only if they are all the same index. With
     // four or five voters, one lower acknowledgement would let it commit an entry that only two of them have.
-    private HeartbeatResult ResultOf(RaftResponse response, bool endsInOwnTerm, bool isPartial) =>
-        !response.IsAccepted ? HeartbeatResult.Rejected
-        : endsInOwnTerm && !(isPartial && cluster.Safeguards.HasFlag(Safeguards.PartialAcknowledgement)) ? HeartbeatResult.ReplicatedWithLeaderTerm
-        : HeartbeatResult.Replicated;
+    private HeartbeatResult ResultOf(RaftResponse response, bool endsInOwnTerm, bool isPartial)
+    {
+        if (!response.IsAccepted)
+        {
+            return HeartbeatResult.Rejected;
+        }
+
+        var isHidden = isPartial && cluster.Safeguards.HasFlag(Safeguards.PartialAcknowledgement);
+        return endsInOwnTerm && !isHidden ? HeartbeatResult.ReplicatedWithLeaderTerm : HeartbeatResult.Replicated;
+    }
 
     // The library sends each round to a voter on its own, so a slow voter would flush once per round and lag by its whole queue. A request therefore also
     // carries the later entries, and the rounds that it has covered need none. Such a round ends before the last entry sent, so it started before that
@@ -171,7 +182,7 @@ internal sealed class Peer(LibraryCluster cluster, RaftLog log, ulong memberId, 
             request = empty;
         }
         else if (!batch.IsPartial && end < log.LastIndex
-            && log.Read(request.PreviousIndex + 1, long.MaxValue, options.MaxBatchBytes).Entries is var all
+            && log.Read(request.PreviousIndex + 1, RaftIndex.MaxValue, options.MaxBatchBytes).Entries is var all
             && all.Count > request.Entries.Count)
         {
             request = request with { Entries = all };
@@ -182,7 +193,8 @@ internal sealed class Peer(LibraryCluster cluster, RaftLog log, ulong memberId, 
         var response = await SendWithRetries(request, batch.RequestedEnd, token);
         if (!response.IsAccepted && response.Term <= request.Term && Rewind(request, response.LastPossibleMatch) is { } rewound)
         {
-            response = await SendWithRetries(request = rewound, batch.RequestedEnd, token);
+            request = rewound;
+            response = await SendWithRetries(request, batch.RequestedEnd, token);
         }
 
         _acknowledged = response.IsAccepted ? (request.Term, request.PreviousIndex + request.Entries.Count) : default;
@@ -191,7 +203,7 @@ internal sealed class Peer(LibraryCluster cluster, RaftLog log, ulong memberId, 
     }
 
     // The library would go back only in its next round, and a round that commits nothing waits for every voter.
-    private RaftRequest.Append? Rewind(RaftRequest.Append rejected, long match)
+    private RaftRequest.Append? Rewind(RaftRequest.Append rejected, RaftIndex match)
     {
         if (match >= rejected.PreviousIndex || log.TermAt(match) is not { } term)
         {
@@ -199,14 +211,14 @@ internal sealed class Peer(LibraryCluster cluster, RaftLog log, ulong memberId, 
         }
 
         // The library takes the response for that of its own request, so this one must reach at least as far.
-        var entries = log.Read(match + 1, long.MaxValue, options.MaxBatchBytes).Entries;
+        var entries = log.Read(match + 1, RaftIndex.MaxValue, options.MaxBatchBytes).Entries;
         return match + entries.Count >= rejected.PreviousIndex + rejected.Entries.Count
             ? rejected with { PreviousIndex = match, PreviousTerm = term, Entries = entries }
             : null;
     }
 
     // The library steps down after one round without a majority. A voter that the majority may need gets the election timeout instead.
-    private async Task<RaftResponse> SendWithRetries(RaftRequest.Append request, long requestedEnd, CancellationToken token)
+    private async Task<RaftResponse> SendWithRetries(RaftRequest.Append request, RaftIndex requestedEnd, CancellationToken token)
     {
         var start = options.Clock.GetTimestamp();
         while (true)
@@ -227,7 +239,7 @@ internal sealed class Peer(LibraryCluster cluster, RaftLog log, ulong memberId, 
 
     // A voter that has not failed may be silent until its request times out, so it counts only once it has acknowledged a later entry.
     // That is not required while a voter is catching up, because the next round may then be unable to start until the retries have ended.
-    private bool OthersSuffice(long term, long requestedEnd)
+    private bool OthersSuffice(TermNumber term, RaftIndex requestedEnd)
     {
         var voters = cluster.Members;
         var others = voters.Where(peer => peer != this && !cluster.Progress.HasFailed(peer.MemberId)).ToList();

@@ -11,7 +11,7 @@ internal sealed class RequestHandler(LibraryCluster cluster, RaftLog log, VotePr
 {
     // One at a time, so that no vote is granted between a promise and the acknowledgement that depends on it.
     private readonly SemaphoreSlim _turn = new(1);
-    private long _resignedTerm;
+    private TermNumber _resignedTerm;
 
     public async Task<RaftResponse> Handle(RaftRequest request)
     {
@@ -57,7 +57,7 @@ internal sealed class RequestHandler(LibraryCluster cluster, RaftLog log, VotePr
     }
 
     /// <summary>Ends the promise to the leader of a term, which has exited and needed no lease. Its next request would renew it.</summary>
-    public async Task ReleaseFrom(long term, CancellationToken cancellationToken)
+    public async Task ReleaseFrom(TermNumber term, CancellationToken cancellationToken)
     {
         await _turn.WaitAsync(cancellationToken);
         if (log.Term == term)
@@ -105,7 +105,7 @@ internal sealed class RequestHandler(LibraryCluster cluster, RaftLog log, VotePr
         }
 
         // This log is known to match the leader's only up to the end of the request. A later entry may be a deposed leader's.
-        var commitIndex = Math.Min(request.CommitIndex, request.PreviousIndex + request.Entries.Count);
+        var commitIndex = RaftIndex.Min(request.CommitIndex, request.PreviousIndex + request.Entries.Count);
         var response = await cluster.Handle(request with { CommitIndex = commitIndex });
         return response.IsAccepted ? response : response with { LastPossibleMatch = log.LastPossibleMatch(request.PreviousIndex) };
     }
@@ -125,7 +125,7 @@ internal sealed class RequestHandler(LibraryCluster cluster, RaftLog log, VotePr
         }
 
         // To the library this is a heartbeat that matches nothing. It would reject a snapshot that is not needed, and the leader would send it forever.
-        var response = await cluster.Handle(new RaftRequest.Append(request.From, request.Term, long.MaxValue, 0, [], 0));
+        var response = await cluster.Handle(new RaftRequest.Append(request.From, request.Term, RaftIndex.MaxValue, 0, [], 0));
         return new RaftResponse(response.Term, IsAccepted: !isNeeded && response.Term <= request.Term);
     }
 }

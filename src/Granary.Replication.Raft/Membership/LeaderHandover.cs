@@ -33,7 +33,7 @@ internal sealed partial class LeaderHandover(
     {
         if (!term.Lost.IsCancellationRequested)
         {
-            LogResigns(logger, successor, term.Number);
+            LogResigns(logger, successor, term.Number.Value);
             await term.Resign(successor);
             _resigned.Note();
         }

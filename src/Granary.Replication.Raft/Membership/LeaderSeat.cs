@@ -1,4 +1,5 @@
 using Granary.Replication.Raft.Consensus;
+using Granary.Replication.Raft.Storage;
 
 namespace Granary.Replication.Raft.Membership;
 
@@ -6,7 +7,7 @@ namespace Granary.Replication.Raft.Membership;
 /// <param name="term">The term.</param>
 /// <param name="startIndex">An entry of the term that precedes all its records.</param>
 /// <param name="clock">Measures its age.</param>
-internal sealed class LeaderSeat(RaftTerm term, long startIndex, TimeProvider clock)
+internal sealed class LeaderSeat(RaftTerm term, RaftIndex startIndex, TimeProvider clock)
 {
     private readonly long _wonAt = clock.GetTimestamp();
     private readonly TaskCompletionSource<ulong> _preferred = new(TaskCreationOptions.RunContinuationsAsynchronously);
@@ -21,7 +22,7 @@ internal sealed class LeaderSeat(RaftTerm term, long startIndex, TimeProvider cl
 
     public RaftTerm Term => term;
 
-    public long StartIndex => startIndex;
+    public RaftIndex StartIndex => startIndex;
 
     public TimeSpan Age => clock.GetElapsedTime(_wonAt);
 

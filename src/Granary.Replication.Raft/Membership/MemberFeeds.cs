@@ -40,7 +40,7 @@ internal sealed class MemberFeeds(
         // A witness that was down continues from any base.
         var matches = Receivers(leader, log, state).Where(row => !row.IsWitness || term.IsActive(row.Id))
             .Select(row => term.DispensableFor(row.Id));
-        published.Publish(0, 0, matches.Append(log.CommitIndex).Min(), SecuredIndex(leader, log, state, term));
+        published.PublishProgress(matches.Append(log.CommitIndex).Min(), SecuredIndex(leader, log, state, term));
     }
 
     /// <summary>The other members that have started, or that vote.</summary>
@@ -48,11 +48,11 @@ internal sealed class MemberFeeds(
         state.Members.Where(row => row.Id != leader && (row.HasStarted() || log.Voters.Ids.Contains(row.Id)));
 
     // An entry survives the loss of any minority without the witnesses if a quorum of full voters has it, or all of them if they are fewer.
-    private static long SecuredIndex(ulong leader, RaftLog log, ClusterState state, RaftTerm term)
+    private static RaftIndex SecuredIndex(ulong leader, RaftLog log, ClusterState state, RaftTerm term)
     {
         var (commit, voters) = (log.CommitIndex, log.Voters.Ids);
         return voters.Where(id => state.Find(id) is not { IsWitness: true })
-            .Select(id => id == leader ? commit : Math.Min(commit, term.MatchOf(id)))
+            .Select(id => id == leader ? commit : RaftIndex.Min(commit, term.MatchOf(id)))
             .OrderDescending()
             .Take((voters.Count / 2) + 1)
             .LastOrDefault();

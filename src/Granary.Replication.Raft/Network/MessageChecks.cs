@@ -67,6 +67,6 @@ internal static class MessageChecks
             records.LengthAndBytes();
         }
 
-        return IsCounter(first) && count > 0 && last == first + count - 1;
+        return IsCounter(first.Value) && count > 0 && last == first + count - 1;
     }
 }

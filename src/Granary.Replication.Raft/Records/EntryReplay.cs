@@ -10,26 +10,31 @@ internal sealed class EntryReplay(RaftLog log, Follower follower)
     private const long BytesPerStep = 4 << 20;
 
     /// <summary>The last entry whose records the replica has.</summary>
-    public long Index { get; private set; }
+    public RaftIndex Index { get; private set; }
 
     /// <summary>Applies some entries up to an index.</summary>
     /// <returns>Null, or the record that a snapshot must contain because the log does not continue from the replica.</returns>
-    public long? Step(long through)
+    public RecordIndex? Step(RaftIndex through)
     {
         var slice = log.Read(Index + 1, through, BytesPerStep);
         if (slice.Snapshot is { } last)
         {
-            var needed = EntryPayload.SummaryOf(last).LastRecord;
-            Index = needed <= follower.AppliedIndex ? last.Index : Index;
-            return Index == last.Index ? null : needed;
+            var needed = EntryPayload.LastRecordOf(last);
+            if (needed > new RecordIndex(follower.AppliedIndex))
+            {
+                return needed;
+            }
+
+            Index = last.Index;
+            return null;
         }
 
-        long? missing = null;
-        follower.Read((applied, _, replay) => missing = Apply(slice.Entries, applied, replay));
+        RecordIndex? missing = null;
+        follower.Read((applied, _, replay) => missing = Apply(slice.Entries, new RecordIndex(applied), replay));
         return missing;
     }
 
-    private long? Apply(IReadOnlyList<RaftEntry> entries, long applied, ReplayRecord replay)
+    private RecordIndex? Apply(IReadOnlyList<RaftEntry> entries, RecordIndex applied, ReplayRecord replay)
     {
         foreach (var entry in entries)
         {
@@ -43,9 +48,11 @@ internal sealed class EntryReplay(RaftLog log, Follower follower)
                 var records = EntryPayload.RecordsOf(entry);
                 for (var index = first; index <= last; index++)
                 {
-                    if (records.LengthAndBytes() is var record && index > applied)
+                    var record = records.LengthAndBytes();
+                    if (index > applied)
                     {
-                        replay(applied = index, record);
+                        applied = index;
+                        replay(index.Value, record);
                     }
                 }
             }

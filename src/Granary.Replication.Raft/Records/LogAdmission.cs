@@ -38,7 +38,7 @@ internal sealed class LogAdmission(RaftLog log, RaftEngineOptions options)
     public bool Refuses(RaftRequest.Append request) =>
         log.SizeBytes > MaxBytes && !IsJoining && HasRecordOf(request.Term) && HasNewRecords(request);
 
-    private bool HasRecordOf(long term)
+    private bool HasRecordOf(TermNumber term)
     {
         for (var index = log.LastIndex; log.Read(index, index, maxBytes: 0).Entries is [var entry] && entry.Term == term; index--)
         {

@@ -81,9 +81,9 @@ internal sealed partial class RaftLogEngine(
             if (seat is not null && _replay.Index >= seat.StartIndex && seat.TryClaim())
             {
                 _isFollowing = false;
-                Log.Leads(logger, seat.Term.Number);
+                Log.Leads(logger, seat.Term.Number.Value);
                 return new ServedTerm(seat, leadership, outcome, lost =>
-                    new RaftRecordLog(seat.Term, published, witnesses, replica.State.AppliedIndex, log.MaxPayloadBytes, lost));
+                    new RaftRecordLog(seat.Term, published, witnesses, new RecordIndex(replica.State.AppliedIndex), log.MaxPayloadBytes, lost));
             }
 
             TrackLeader();
@@ -95,9 +95,9 @@ internal sealed partial class RaftLogEngine(
     }
 
     /// <summary>Called for each request from a leader, on the thread that handles it. A busy replica must not make the leader seem dead.</summary>
-    public void OnHeartbeat(long term)
+    public void OnHeartbeat(TermNumber term)
     {
-        if (known.Leader is { IsOwn: false, Over.IsCancellationRequested: false } leader && leader.Term == term)
+        if (known.Leader is { IsOwn: false, Over.IsCancellationRequested: false } leader && leader.Term == term.Value)
         {
             known.RecordHeartbeat();
         }
@@ -110,7 +110,7 @@ internal sealed partial class RaftLogEngine(
     {
         var state = replica.State;
         var sender = contact.Leader;
-        var isCurrent = state.Term == sender.Term && sender.Term == log.Term && !sender.HasResigned;
+        var isCurrent = state.Term == sender.Term.Value && sender.Term == log.Term && !sender.HasResigned;
         if (_isFollowing && (!isCurrent || known.Leader.Term != state.Term))
         {
             _isFollowing = false;
@@ -145,7 +145,7 @@ internal sealed partial class RaftLogEngine(
         private readonly CancellationTokenSource _lost = CancellationTokenSource.CreateLinkedTokenSource(seat.Term.Lost, outcome.Ended);
         private bool _isDisposed;
 
-        public long Number => seat.Term.Number;
+        public long Number => seat.Term.Number.Value;
 
         public ulong LeaderId { get; } = RandomId.New();
 

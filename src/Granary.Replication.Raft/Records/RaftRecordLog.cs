@@ -16,7 +16,7 @@ namespace Granary.Replication.Raft.Records;
 /// <param name="maxPayloadBytes">The size limit of an entry.</param>
 /// <param name="lost">Canceled when appends must fail.</param>
 internal sealed class RaftRecordLog(
-    RaftTerm term, PublishedIndex published, WitnessLogs witnesses, long lastRecord, int maxPayloadBytes, CancellationToken lost) : IRecordLog
+    RaftTerm term, PublishedIndex published, WitnessLogs witnesses, RecordIndex lastRecord, int maxPayloadBytes, CancellationToken lost) : IRecordLog
 {
     // An entry must reach the followers within the election timeout.
     private const int EntryBytes = 2 << 20;
@@ -27,9 +27,9 @@ internal sealed class RaftRecordLog(
     private readonly List<byte[]> _payloads = [];
 
     // The last entry and the size of each flush that is not published yet.
-    private readonly Queue<(Task<long> Last, long Bytes)> _unpublished = new();
-    private long _lastRecord = lastRecord;
-    private long _lastSealed = lastRecord;
+    private readonly Queue<(Task<RaftIndex> Last, long Bytes)> _unpublished = new();
+    private RecordIndex _lastRecord = lastRecord;
+    private RecordIndex _lastSealed = lastRecord;
     private bool _hasFlushed;
     private volatile bool _hasFailed;
 
@@ -74,7 +74,8 @@ internal sealed class RaftRecordLog(
     public long EndRecord()
     {
         _group.LengthAndBytes(_record.Written);
-        return ++_lastRecord;
+        _lastRecord++;
+        return _lastRecord.Value;
     }
 
     public void Flush() => BeginFlush().GetAwaiter().GetResult();
@@ -104,7 +105,7 @@ internal sealed class RaftRecordLog(
     public void Dispose() => Close();
 
     // It has appended all entries when it returns its task. Without the pipeline, it also blocks until they are committed.
-    private async Task<long> Commit(bool isPipelined)
+    private async Task<RaftIndex> Commit(bool isPipelined)
     {
         try
         {
@@ -121,10 +122,14 @@ internal sealed class RaftRecordLog(
         }
     }
 
-    private long ProposeInTurn()
+    private RaftIndex ProposeInTurn()
     {
-        var last = 0L;
-        _payloads.ForEach(payload => last = term.Propose(payload, lost).GetAwaiter().GetResult());
+        RaftIndex last = 0;
+        foreach (var payload in _payloads)
+        {
+            last = term.Propose(payload, lost).GetAwaiter().GetResult();
+        }
+
         return last;
     }
 

@@ -22,7 +22,7 @@ internal sealed class LogTrimmer(RaftEngineOptions options, RaftLog log, Publish
     private bool _isFlushRequested;
 
     // The commit index when this member started to send a snapshot; null while it sends none.
-    private long? _commitAtTransfer;
+    private RaftIndex? _commitAtTransfer;
 
     // What a witness keeps by choice, as for a learner, stays well below the size at which it warns.
     private long UsualLimit => Math.Min(options.LogBytes, options.IsWitness ? options.WitnessLogBytes / 4 : long.MaxValue);
@@ -37,7 +37,7 @@ internal sealed class LogTrimmer(RaftEngineOptions options, RaftLog log, Publish
         while (await timer.WaitForNextTickAsync(stopping))
         {
             CheckForCatchUp();
-            var applied = options.IsWitness ? long.MaxValue : stored.Replica?.State.AppliedIndex ?? StoredReplica.Nothing;
+            var applied = options.IsWitness ? RecordIndex.MaxValue : stored.Applied;
             _bytesSinceCheckpoint += Trim(log, published.Publication, applied, Limit, options.IsWitness);
             if (Interlocked.Exchange(ref _isFlushRequested, false) || _bytesSinceCheckpoint > UsualLimit / 2)
             {
@@ -56,7 +56,7 @@ internal sealed class LogTrimmer(RaftEngineOptions options, RaftLog log, Publish
     private void CheckForCatchUp()
     {
         _commitAtTransfer = sender.IsInUse ? _commitAtTransfer ?? log.CommitIndex : null;
-        if (published.Publication.ReplicatedIndex > _commitAtTransfer && log.SizeBytes <= UsualLimit)
+        if (new RaftIndex(published.Publication.ReplicatedIndex) > _commitAtTransfer && log.SizeBytes <= UsualLimit)
         {
             sender.OnAllCaughtUp();
             _commitAtTransfer = null;
@@ -78,29 +78,40 @@ internal sealed class LogTrimmer(RaftEngineOptions options, RaftLog log, Publish
     }
 
     /// <summary>Trims a log in memory, at most up to the applied record, and returns the bytes that it has discarded.</summary>
-    internal static long Trim(RaftLog log, Publication publication, long applied, long limit, bool isWitness)
+    internal static long Trim(RaftLog log, Publication publication, RecordIndex applied, long limit, bool isWitness)
     {
-        var (last, size, replicated, discarded) = (log.Base, log.SizeBytes, publication.ReplicatedIndex, 0L);
+        var last = log.Base;
+        var size = log.SizeBytes;
+        var replicated = new RaftIndex(publication.ReplicatedIndex);
 
         // A leader of an earlier release publishes no secured index.
-        var dispensable = isWitness ? Math.Max(replicated, publication.SecuredIndex) : long.MaxValue;
-        var through = Math.Min(size > limit ? dispensable : replicated, log.CommitIndex);
+        var trimmable = isWitness ? RaftIndex.Max(replicated, new RaftIndex(publication.SecuredIndex)) : RaftIndex.MaxValue;
+        var through = RaftIndex.Min(size > limit ? trimmable : replicated, log.CommitIndex);
         if (through <= last.Index)
         {
             return 0;
         }
 
-        var (summary, index) = (EntryPayload.SummaryOf(last), last.Index);
-        for (; index < through && (index < replicated || size > limit) && log.Read(index + 1, index + 1, 0).Entries is [var entry]; index++)
+        var summary = EntryPayload.SummaryOf(last);
+        var index = last.Index;
+        var discarded = 0L;
+        while (index < through && (index < replicated || size - discarded > limit))
         {
-            var lastRecord = EntryPayload.GroupOf(entry)?.Last ?? summary.LastRecord;
+            if (log.Read(index + 1, index + 1, maxBytes: 0).Entries is not [var entry])
+            {
+                break;
+            }
+
+            var lastRecord = EntryPayload.GroupOf(entry)?.Last ?? new RecordIndex(summary.LastRecord);
             if (lastRecord > applied)
             {
                 break;
             }
 
-            (summary.LastRecord, summary.Cluster) = (lastRecord, EntryPayload.StateOf(entry) ?? summary.Cluster);
-            (size, discarded) = (size - entry.SizeBytes, discarded + entry.SizeBytes);
+            summary.LastRecord = lastRecord.Value;
+            summary.Cluster = EntryPayload.StateOf(entry) ?? summary.Cluster;
+            discarded += entry.SizeBytes;
+            index++;
         }
 
         log.Trim(index, summary.ToByteArray());

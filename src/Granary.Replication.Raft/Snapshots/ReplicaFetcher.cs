@@ -44,10 +44,10 @@ internal sealed partial class ReplicaFetcher(
     /// <summary>Whether a fetched copy is waiting to be loaded.</summary>
     public bool HasCopy => spool.LastRecord is not null;
 
-    public bool HasOrFetches(LogBase snapshot, ulong source) => Require(EntryPayload.SummaryOf(snapshot).LastRecord, source);
+    public bool HasOrFetches(LogBase snapshot, ulong source) => Require(EntryPayload.LastRecordOf(snapshot), source);
 
     /// <summary>Returns whether this member has the state up to a record on disk. If not, it starts getting it there, preferably from the given member.</summary>
-    public bool Require(long record, ulong source)
+    public bool Require(RecordIndex record, ulong source)
     {
         // The store is read last: it takes the copy's place before the copy is deleted.
         if (options.IsWitness || spool.LastRecord >= record || stored.Durable >= record)
@@ -57,7 +57,7 @@ internal sealed partial class ReplicaFetcher(
 
         lock (_gate)
         {
-            if (stored.Replica?.State.AppliedIndex >= record)
+            if (stored.Applied >= record)
             {
                 trimmer.RequestFlush();
             }
@@ -95,7 +95,7 @@ internal sealed partial class ReplicaFetcher(
     {
         try
         {
-            Load(follower.AppliedIndex, follower.Replace, cancellationToken);
+            Load(new RecordIndex(follower.AppliedIndex), follower.Replace, cancellationToken);
         }
         catch (Exception exception) when (exception is InvalidDataException or IOException)
         {
@@ -104,7 +104,7 @@ internal sealed partial class ReplicaFetcher(
     }
 
     private void Load(
-        long current, Action<Action<IStore>> replace, CancellationToken cancellationToken) => spool.Consume((lastRecord, chunks) =>
+        RecordIndex current, Action<Action<IStore>> replace, CancellationToken cancellationToken) => spool.Consume((lastRecord, chunks) =>
     {
         if (lastRecord <= current)
         {
@@ -118,11 +118,11 @@ internal sealed partial class ReplicaFetcher(
         replace(store => ReplicaCopy.Fill(store, chunks.Select((chunk, number) =>
         {
             cancellationToken.ThrowIfCancellationRequested();
-            Report(logged, () => Log.Loading(logger, lastRecord, number));
+            Report(logged, () => Log.Loading(logger, lastRecord.Value, number));
             return chunk;
         })));
         stored.Durable = lastRecord;
-        Log.Loaded(logger, lastRecord, options.Clock.GetElapsedTime(start).TotalSeconds);
+        Log.Loaded(logger, lastRecord.Value, options.Clock.GetElapsedTime(start).TotalSeconds);
     });
 
     private static void Report(LastTime logged, Action log)
@@ -134,7 +134,7 @@ internal sealed partial class ReplicaFetcher(
         }
     }
 
-    private async Task Fetch(long record, ulong preferred, CancellationToken stopping)
+    private async Task Fetch(RecordIndex record, ulong preferred, CancellationToken stopping)
     {
         var others = view.Latest.Members.Where(static row => !row.IsWitness).Select(static row => row.Id);
         foreach (var source in others.Prepend(preferred).Distinct().Where(id => id != memberId && id != 0))
@@ -157,9 +157,9 @@ internal sealed partial class ReplicaFetcher(
     }
 
     // Ends early if the source has no copy, or stops responding.
-    private async IAsyncEnumerable<Chunk> Receive(ulong source, long record, [EnumeratorCancellation] CancellationToken stopping)
+    private async IAsyncEnumerable<Chunk> Receive(ulong source, RecordIndex record, [EnumeratorCancellation] CancellationToken stopping)
     {
-        var request = new ChunkRequest { TransferId = RandomId.New(), MinRecord = record };
+        var request = new ChunkRequest { TransferId = RandomId.New(), MinRecord = record.Value };
         var (logged, bytes) = (new LastTime(), 0L);
         for (var failures = 0; failures < (request.Number == 0 ? 1 : MaxAttempts);)
         {

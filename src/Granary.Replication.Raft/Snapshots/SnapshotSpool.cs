@@ -13,7 +13,7 @@ internal sealed class SnapshotSpool
 {
     private readonly Lock _gate = new();
     private readonly string _path;
-    private long? _lastRecord;
+    private RecordIndex? _lastRecord;
 
     public SnapshotSpool(string path)
     {
@@ -21,7 +21,7 @@ internal sealed class SnapshotSpool
         File.Delete(PartialPath);
         try
         {
-            _lastRecord = File.Exists(path) ? Read(File.OpenRead(path)).First().LastRecord : null;
+            _lastRecord = File.Exists(path) ? new RecordIndex(Read(File.OpenRead(path)).First().LastRecord) : null;
         }
         catch (InvalidDataException)
         {
@@ -30,7 +30,7 @@ internal sealed class SnapshotSpool
     }
 
     /// <summary>The last record in the complete file; null if there is none.</summary>
-    public long? LastRecord
+    public RecordIndex? LastRecord
     {
         get
         {
@@ -56,7 +56,7 @@ internal sealed class SnapshotSpool
                 chunk.WriteDelimitedTo(file);
                 if (chunk.Data.IsEmpty)
                 {
-                    await Task.Factory.StartNew(() => Complete(file, chunk.LastRecord), CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default);
+                    await Task.Factory.StartNew(() => Complete(file, new RecordIndex(chunk.LastRecord)), CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default);
                     return true;
                 }
             }
@@ -71,9 +71,9 @@ internal sealed class SnapshotSpool
 
     /// <summary>Passes the complete file, if there is one, to a consumer. It is then deleted, unless a newer one has replaced it.</summary>
     /// <exception cref="InvalidDataException">The file is damaged. It has been deleted.</exception>
-    public void Consume(Action<long, IEnumerable<byte[]>> consume)
+    public void Consume(Action<RecordIndex, IEnumerable<byte[]>> consume)
     {
-        long lastRecord;
+        RecordIndex lastRecord;
         FileStream file;
         lock (_gate)
         {
@@ -124,7 +124,7 @@ internal sealed class SnapshotSpool
         }
     }
 
-    private void Complete(FileStream file, long lastRecord)
+    private void Complete(FileStream file, RecordIndex lastRecord)
     {
         // The long flush comes first, outside the lock.
         DurableFiles.Flush(file);
@@ -135,7 +135,7 @@ internal sealed class SnapshotSpool
         }
     }
 
-    private void Delete(long lastRecord)
+    private void Delete(RecordIndex lastRecord)
     {
         lock (_gate)
         {

@@ -6,9 +6,9 @@ namespace Granary.Replication.Raft.Snapshots;
 internal sealed class StoredReplica
 {
     /// <summary>The position of a store that cannot even replay the log from its start.</summary>
-    public const long Nothing = -1;
+    public static readonly RecordIndex Nothing = -1;
 
-    private long _durable = Nothing;
+    private long _durable = Nothing.Value;
     private volatile Replica? _replica;
 
     public Replica? Replica
@@ -17,23 +17,30 @@ internal sealed class StoredReplica
         set => _replica = value;
     }
 
-    public long Durable
+    /// <summary>The last record that the open replica has applied.</summary>
+    public RecordIndex Applied => Replica is { } replica ? new RecordIndex(replica.State.AppliedIndex) : Nothing;
+
+    public RecordIndex Durable
     {
-        get => Interlocked.Read(ref _durable);
-        set => Interlocked.Exchange(ref _durable, value);
+        get => new(Interlocked.Read(ref _durable));
+        set => Interlocked.Exchange(ref _durable, value.Value);
     }
 
     /// <param name="state">A store's state; null if filling it was interrupted.</param>
     /// <param name="hasOrigin">Whether the cluster's log starts from restored data.</param>
-    public static long PositionOf(ReplicaState? state, bool hasOrigin) => state is null || (hasOrigin && ReferenceEquals(state, ReplicaState.Initial)) ? Nothing : state.AppliedIndex;
+    public static RecordIndex PositionOf(ReplicaState? state, bool hasOrigin)
+    {
+        var lacksOrigin = hasOrigin && ReferenceEquals(state, ReplicaState.Initial);
+        return state is null || lacksOrigin ? Nothing : new RecordIndex(state.AppliedIndex);
+    }
 
     /// <summary>Flushes the replica if it is open and has new records. One thread calls it.</summary>
     /// <exception cref="Granary.Storage.Stores.StoreFullException">The disk is full.</exception>
     public void Flush()
     {
-        if (Replica is { } replica && replica.State.AppliedIndex > Durable)
+        if (Replica is { } replica && Applied > Durable)
         {
-            Durable = replica.Flush();
+            Durable = new RecordIndex(replica.Flush());
         }
     }
 }

@@ -11,7 +11,7 @@ internal sealed class ClusterView
     private readonly RaftLog _log;
     private readonly ClusterState _logged;
     private ClusterState _known;
-    private long _scannedIndex;
+    private RaftIndex _scannedIndex;
 
     public ClusterView(RaftLog log, ClusterState first)
     {

@@ -18,9 +18,9 @@ internal sealed class LeaderContact
     public LastTime LastMatch { get; } = new();
 
     /// <summary>Receives the term of each request from a leader.</summary>
-    public Action<long>? OnRequest { get; set; }
+    public Action<TermNumber>? OnRequest { get; set; }
 
-    public void RecordRequest(ulong leader, long term, bool hasResigned)
+    public void RecordRequest(ulong leader, TermNumber term, bool hasResigned)
     {
         lock (_gate)
         {
@@ -38,5 +38,5 @@ internal sealed class LeaderContact
         OnRequest?.Invoke(term);
     }
 
-    public sealed record Sender(ulong MemberId, long Term, bool HasResigned);
+    public sealed record Sender(ulong MemberId, TermNumber Term, bool HasResigned);
 }

@@ -21,7 +21,7 @@ internal sealed class PublishedIndex(RaftLog log)
     public Publication Publication => _publication;
 
     /// <summary>The last entry that may be applied here.</summary>
-    public long ApplicableIndex => Math.Min(_publication.Last.Index, log.CommitIndex);
+    public RaftIndex ApplicableIndex => RaftIndex.Min(new RaftIndex(_publication.Last.Index), log.CommitIndex);
 
     /// <summary>Completes when a later entry is published.</summary>
     public Task NextPublication => _published.Next;
@@ -31,34 +31,22 @@ internal sealed class PublishedIndex(RaftLog log)
 
     public ByteString EncodedSpans => Spans?.Encoded is [_, ..] spans ? UnsafeByteOperations.UnsafeWrap(spans) : ByteString.Empty;
 
-    /// <summary>Records that entries are published. All indexes only increase.</summary>
-    public void Publish(long index, long term, long replicatedIndex = 0, long securedIndex = 0)
-    {
-        lock (_gate)
-        {
-            var isLater = index > _publication.Last.Index;
-            if (!isLater && replicatedIndex <= _publication.ReplicatedIndex && securedIndex <= _publication.SecuredIndex)
-            {
-                return;
-            }
+    /// <summary>Publishes the entries up to an index, as their leader.</summary>
+    public void Publish(RaftIndex index, TermNumber term) => Advance(new Position { Index = index.Value, Term = term.Value }, 0, 0);
 
-            _publication = new Publication
-            {
-                Last = isLater ? new Position { Index = index, Term = term } : _publication.Last,
-                ReplicatedIndex = Math.Max(replicatedIndex, _publication.ReplicatedIndex),
-                SecuredIndex = Math.Max(securedIndex, _publication.SecuredIndex),
-            };
-        }
+    /// <summary>Publishes, as the leader, how far all members have the log, and how far enough full voters have it.</summary>
+    public void PublishProgress(RaftIndex replicated, RaftIndex secured) => Advance(_publication.Last, replicated.Value, secured.Value);
 
-        _published.Notify();
-    }
+    /// <summary>Adopts what the leader has published.</summary>
+    public void Learn(Publication received) => Advance(received.Last, received.ReplicatedIndex, received.SecuredIndex);
 
     /// <summary>Commits the published entries that this log has, and wakes the thread that applies them.</summary>
     public async Task Deliver(CancellationToken cancellationToken)
     {
         // A leader publishes only entries of its own term.
         var last = _publication.Last;
-        await log.LearnCommit((last.Index, last.Term), last.Term, cancellationToken);
+        var term = new TermNumber(last.Term);
+        await log.LearnCommit((new RaftIndex(last.Index), term), term, cancellationToken);
         Wake();
     }
 
@@ -66,4 +54,26 @@ internal sealed class PublishedIndex(RaftLog log)
 
     /// <summary>Blocks until there may be something to apply. Only one thread may wait.</summary>
     public void Wait(TimeSpan timeout, CancellationToken cancellationToken) => _arrived.Wait(timeout, cancellationToken);
+
+    // All indexes only increase.
+    private void Advance(Position last, long replicated, long secured)
+    {
+        lock (_gate)
+        {
+            var isLater = last.Index > _publication.Last.Index;
+            if (!isLater && replicated <= _publication.ReplicatedIndex && secured <= _publication.SecuredIndex)
+            {
+                return;
+            }
+
+            _publication = new Publication
+            {
+                Last = isLater ? last : _publication.Last,
+                ReplicatedIndex = Math.Max(replicated, _publication.ReplicatedIndex),
+                SecuredIndex = Math.Max(secured, _publication.SecuredIndex),
+            };
+        }
+
+        _published.Notify();
+    }
 }

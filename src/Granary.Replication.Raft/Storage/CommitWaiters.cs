@@ -7,9 +7,9 @@ namespace Granary.Replication.Raft.Storage;
 /// </remarks>
 internal sealed class CommitWaiters
 {
-    private readonly List<(long Index, TaskCompletionSource Committed, CancellationToken Token)> _waiters = [];
+    private readonly List<(RaftIndex Index, TaskCompletionSource Committed, CancellationToken Token)> _waiters = [];
 
-    public Task Add(long index, CancellationToken cancellationToken)
+    public Task Add(RaftIndex index, CancellationToken cancellationToken)
     {
         _waiters.RemoveAll(static waiter => waiter.Token.IsCancellationRequested);
         var committed = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
@@ -17,7 +17,7 @@ internal sealed class CommitWaiters
         return Wait(committed, cancellationToken);
     }
 
-    public void Complete(long commitIndex) =>
+    public void Complete(RaftIndex commitIndex) =>
         _waiters.RemoveAll(waiter => waiter.Token.IsCancellationRequested || (waiter.Index <= commitIndex && waiter.Committed.TrySetResult()));
 
     // Unlike Task.WaitAsync, this keeps a success that precedes the cancellation.

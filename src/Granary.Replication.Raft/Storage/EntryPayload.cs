@@ -14,12 +14,12 @@ internal static class EntryPayload
     private const byte GroupType = 1;
     private const byte StateType = 2;
 
-    public static byte[] OfGroup(long first, long last, ReadOnlySpan<byte> records)
+    public static byte[] OfGroup(RecordIndex first, RecordIndex last, ReadOnlySpan<byte> records)
     {
         var payload = GC.AllocateUninitializedArray<byte>(GroupHeaderBytes + records.Length);
         payload[0] = GroupType;
-        BinaryPrimitives.WriteInt64BigEndian(payload.AsSpan(1), first);
-        BinaryPrimitives.WriteInt64BigEndian(payload.AsSpan(1 + sizeof(long)), last);
+        BinaryPrimitives.WriteInt64BigEndian(payload.AsSpan(1), first.Value);
+        BinaryPrimitives.WriteInt64BigEndian(payload.AsSpan(1 + sizeof(long)), last.Value);
         records.CopyTo(payload.AsSpan(GroupHeaderBytes));
         return payload;
     }
@@ -27,9 +27,18 @@ internal static class EntryPayload
     public static byte[] OfState(ClusterState state) => [StateType, .. state.ToByteArray()];
 
     /// <summary>The indexes of the entry's first and last record; null if it has none.</summary>
-    public static (long First, long Last)? GroupOf(RaftEntry entry) => TypeOf(entry) == GroupType && new ByteReader(entry.Payload.Span[1..]) is var reader
-        ? (reader.Int64BigEndian(), reader.Int64BigEndian())
-        : null;
+    public static (RecordIndex First, RecordIndex Last)? GroupOf(RaftEntry entry)
+    {
+        if (TypeOf(entry) != GroupType)
+        {
+            return null;
+        }
+
+        var reader = new ByteReader(entry.Payload.Span[1..]);
+        var first = new RecordIndex(reader.Int64BigEndian());
+        var last = new RecordIndex(reader.Int64BigEndian());
+        return (first, last);
+    }
 
     public static ByteReader RecordsOf(RaftEntry entry) => new(entry.Payload.Span[GroupHeaderBytes..]);
 
@@ -38,7 +47,19 @@ internal static class EntryPayload
     /// <summary>The summary of a base. That of a log which has received nothing has no cluster.</summary>
     public static LogSummary SummaryOf(LogBase last) => LogSummary.Parser.ParseFrom(last.Summary.Span);
 
-    private static byte TypeOf(RaftEntry entry) => entry.Kind != EntryKind.Data || entry.Payload.IsEmpty ? (byte)0
-        : entry.Payload.Span[0] is var type && type is GroupType or StateType ? type
-        : throw new InvalidDataException($"a Raft entry has the unknown type {type}: a newer release wrote it");
+    /// <summary>The last record in the entries that a base replaces.</summary>
+    public static RecordIndex LastRecordOf(LogBase last) => new(SummaryOf(last).LastRecord);
+
+    private static byte TypeOf(RaftEntry entry)
+    {
+        if (entry.Kind != EntryKind.Data || entry.Payload.IsEmpty)
+        {
+            return 0;
+        }
+
+        var type = entry.Payload.Span[0];
+        return type is GroupType or StateType
+            ? type
+            : throw new InvalidDataException($"a Raft entry has the unknown type {type}: a newer release wrote it");
+    }
 }

@@ -4,7 +4,7 @@ namespace Granary.Replication.Raft.Storage;
 /// <param name="Index">The entry's index.</param>
 /// <param name="Term">The entry's term.</param>
 /// <param name="Voters">The voters as of that entry.</param>
-public sealed record LogBase(long Index, long Term, VoterSet Voters)
+public sealed record LogBase(RaftIndex Index, TermNumber Term, VoterSet Voters)
 {
     /// <summary>The base of a member that has not received anything yet.</summary>
     public static LogBase None { get; } = new(0, 0, new VoterSet([]));

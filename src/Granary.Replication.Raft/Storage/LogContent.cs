@@ -10,30 +10,38 @@ namespace Granary.Replication.Raft.Storage;
 internal sealed class LogContent
 {
     private readonly List<(RaftEntry Entry, long Position)> _entries = [];
-    private long _firstIndex = 1;
+    private RaftIndex _firstIndex = 1;
     private bool _isMissingEntries;
 
     public JournalFrame.Vote Vote { get; private set; } = new(0, 0);
 
     public LogBase Base { get; private set; } = LogBase.None;
 
-    public long StoredCommitIndex { get; private set; }
+    public RaftIndex StoredCommitIndex { get; private set; }
 
     public long SizeBytes { get; private set; }
 
-    public long LastIndex => _firstIndex + _entries.Count - 1;
+    public RaftIndex LastIndex => _firstIndex + _entries.Count - 1;
 
     /// <summary>Whether every entry after the base is present.</summary>
     public bool IsComplete => !_isMissingEntries && _firstIndex == Base.Index + 1;
 
     /// <summary>An entry after the base.</summary>
-    public RaftEntry this[long index] => _entries[(int)(index - _firstIndex)].Entry;
+    public RaftEntry this[RaftIndex index] => _entries[(int)(index - _firstIndex)].Entry;
 
     /// <summary>The position in the journal of an entry after the base.</summary>
-    public long PositionOf(long index) => _entries[(int)(index - _firstIndex)].Position;
+    public long PositionOf(RaftIndex index) => _entries[(int)(index - _firstIndex)].Position;
 
     /// <summary>The term of an entry; null if it is before the base or after the last entry.</summary>
-    public long? TermAt(long index) => index == Base.Index ? Base.Term : index > Base.Index && index <= LastIndex ? this[index].Term : null;
+    public TermNumber? TermAt(RaftIndex index)
+    {
+        if (index == Base.Index)
+        {
+            return Base.Term;
+        }
+
+        return index > Base.Index && index <= LastIndex ? this[index].Term : null;
+    }
 
     public void Apply(long position, JournalFrame frame)
     {
@@ -64,7 +72,7 @@ internal sealed class LogContent
         }
     }
 
-    private void Keep(long first, long last)
+    private void Keep(RaftIndex first, RaftIndex last)
     {
         var end = (int)Math.Clamp(last - _firstIndex + 1, 0, _entries.Count);
         Remove(end, _entries.Count - end);

@@ -1,7 +1,7 @@
 namespace Granary.Replication.Raft.Storage;
 
 /// <summary>An entry of the Raft log. Its payload must not be modified.</summary>
-public sealed record RaftEntry(long Term, EntryKind Kind, ReadOnlyMemory<byte> Payload)
+public sealed record RaftEntry(TermNumber Term, EntryKind Kind, ReadOnlyMemory<byte> Payload)
 {
     private const int OverheadBytes = 128;
 

@@ -48,19 +48,21 @@ public sealed class RaftLog : IDisposable
             throw new InvalidDataException($"the Raft journal lacks entries after index {_content.Base.Index}: a log segment is missing");
         }
 
-        (_commitIndex, _voters) = (_content.Base.Index, _content.Base.Voters);
+        CommitIndex = _content.Base.Index;
+        _voters = _content.Base.Voters;
         _journal = new Journal(records, _lastPosition);
-        AdvanceCommit(Math.Max(_content.StoredCommitIndex, VoterChanges(_commitIndex, _content.LastIndex).SkipLast(1).LastOrDefault()));
+        var committedChange = VoterChanges(CommitIndex, _content.LastIndex).SkipLast(1).LastOrDefault();
+        AdvanceCommit(RaftIndex.Max(_content.StoredCommitIndex, committedChange));
     }
 
-    public long Term => Locked(static log => log._content.Vote.Term);
+    public TermNumber Term => Locked(static log => log._content.Vote.Term);
 
     /// <summary>The member that this one voted for in the current term; 0 for none.</summary>
     public ulong VotedFor => Locked(static log => log._content.Vote.Candidate);
 
     public LogBase Base => Locked(static log => log._content.Base);
 
-    public long LastIndex => Locked(static log => log._content.LastIndex);
+    public RaftIndex LastIndex => Locked(static log => log._content.LastIndex);
 
     /// <summary>The approximate memory that the entries occupy.</summary>
     public long SizeBytes => Locked(static log => log._content.SizeBytes);
@@ -68,7 +70,11 @@ public sealed class RaftLog : IDisposable
     public int MaxPayloadBytes => _journal.MaxPayloadBytes;
 
     /// <summary>The last entry that this process knows to be committed. It restarts near the base.</summary>
-    public long CommitIndex => Interlocked.Read(ref _commitIndex);
+    public RaftIndex CommitIndex
+    {
+        get => new(Volatile.Read(ref _commitIndex));
+        private set => Interlocked.Exchange(ref _commitIndex, value.Value);
+    }
 
     /// <summary>The voters as of the commit index.</summary>
     public VoterSet Voters => _voters;
@@ -77,9 +83,9 @@ public sealed class RaftLog : IDisposable
     public Task<Exception> Failed => _journal.Failed;
 
     /// <summary>The index of the uncommitted voter change; 0 if there is none.</summary>
-    internal long PendingVoterChange => Locked(static log => log.VoterChanges(log._commitIndex, log._content.LastIndex).LastOrDefault());
+    internal RaftIndex PendingVoterChange => Locked(static log => log.VoterChanges(log.CommitIndex, log._content.LastIndex).LastOrDefault());
 
-    internal (long Index, long Term) LastCommitted => Locked(static log => (log._commitIndex, log._content.TermAt(log._commitIndex)!.Value));
+    internal (RaftIndex Index, TermNumber Term) LastCommitted => Locked(static log => (log.CommitIndex, log._content.TermAt(log.CommitIndex)!.Value));
 
     internal Task NextCommit => _committed.Next;
 
@@ -97,7 +103,7 @@ public sealed class RaftLog : IDisposable
     /// <param name="term">The term before the first election.</param>
     /// <param name="summary">The <see cref="LogBase.Summary"/> of the initial state.</param>
     /// <exception cref="InvalidOperationException">The log is not new.</exception>
-    public Task Bootstrap(VoterSet voters, long term = 1, ReadOnlyMemory<byte> summary = default)
+    public Task Bootstrap(VoterSet voters, TermNumber term, ReadOnlyMemory<byte> summary = default)
     {
         lock (_gate)
         {
@@ -125,7 +131,7 @@ public sealed class RaftLog : IDisposable
     }
 
     /// <summary>Reads entries, at least one and otherwise no more than a size. It stops at the last entry.</summary>
-    public LogSlice Read(long first, long last, long maxBytes)
+    public LogSlice Read(RaftIndex first, RaftIndex last, long maxBytes)
     {
         lock (_gate)
         {
@@ -135,8 +141,16 @@ public sealed class RaftLog : IDisposable
             }
 
             var entries = new List<RaftEntry>();
-            for (var index = first; index <= Math.Min(last, _content.LastIndex) && ((maxBytes -= _content[index].Payload.Length) >= 0 || index == first); index++)
+            var end = RaftIndex.Min(last, _content.LastIndex);
+            var bytes = 0L;
+            for (var index = first; index <= end; index++)
             {
+                bytes += _content[index].Payload.Length;
+                if (bytes > maxBytes && index != first)
+                {
+                    break;
+                }
+
                 entries.Add(_content[index]);
             }
 
@@ -145,13 +159,16 @@ public sealed class RaftLog : IDisposable
     }
 
     /// <summary>Waits until an index is committed. It fails if the token is canceled first.</summary>
-    public Task WaitForCommit(long index, CancellationToken cancellationToken)
+    public Task WaitForCommit(RaftIndex index, CancellationToken cancellationToken)
     {
         lock (_gate)
         {
-            return cancellationToken.IsCancellationRequested ? Task.FromCanceled(cancellationToken)
-                : index <= _commitIndex ? Task.CompletedTask
-                : _waiters.Add(index, cancellationToken);
+            if (cancellationToken.IsCancellationRequested)
+            {
+                return Task.FromCanceled(cancellationToken);
+            }
+
+            return index <= CommitIndex ? Task.CompletedTask : _waiters.Add(index, cancellationToken);
         }
     }
 
@@ -161,16 +178,17 @@ public sealed class RaftLog : IDisposable
     /// </summary>
     /// <param name="index">The last entry to discard.</param>
     /// <param name="summary">The <see cref="LogBase.Summary"/> as of that entry.</param>
-    public void Trim(long index, ReadOnlyMemory<byte> summary = default)
+    public void Trim(RaftIndex index, ReadOnlyMemory<byte> summary = default)
     {
         lock (_gate)
         {
-            ArgumentOutOfRangeException.ThrowIfGreaterThan(index, _commitIndex);
+            ArgumentOutOfRangeException.ThrowIfGreaterThan(index, CommitIndex);
             if (index > _content.Base.Index)
             {
                 var change = VoterChanges(_content.Base.Index, index).LastOrDefault();
                 var voters = change == 0 ? _content.Base.Voters : VoterSet.Decode(_content[change].Payload.Span);
-                _content.Apply(_lastPosition, new JournalFrame.Base(_content.Vote, _content.LastIndex, new LogBase(index, _content[index].Term, voters) { Summary = summary }));
+                var newBase = new LogBase(index, _content[index].Term, voters) { Summary = summary };
+                _content.Apply(_lastPosition, new JournalFrame.Base(_content.Vote, _content.LastIndex, newBase));
             }
         }
     }
@@ -190,7 +208,7 @@ public sealed class RaftLog : IDisposable
     internal void ReportTo(CommitLogMetrics metrics) => _journal.ReportTo(metrics);
 
     /// <summary>The term of an entry; null if it has been trimmed or does not exist.</summary>
-    internal long? TermAt(long index)
+    internal TermNumber? TermAt(RaftIndex index)
     {
         lock (_gate)
         {
@@ -199,12 +217,12 @@ public sealed class RaftLog : IDisposable
     }
 
     /// <summary>The last index that may still match a leader whose entry at an index does not. A whole term is skipped at a time.</summary>
-    internal long LastPossibleMatch(long mismatch)
+    internal RaftIndex LastPossibleMatch(RaftIndex mismatch)
     {
         lock (_gate)
         {
-            var index = Math.Min(mismatch, _content.LastIndex);
-            for (var term = _content.TermAt(mismatch); index > _commitIndex && _content.TermAt(index) == term;)
+            var index = RaftIndex.Min(mismatch, _content.LastIndex);
+            for (var term = _content.TermAt(mismatch); index > CommitIndex && _content.TermAt(index) == term;)
             {
                 index--;
             }
@@ -216,7 +234,7 @@ public sealed class RaftLog : IDisposable
     /// <summary>Completes when all changes so far are durable.</summary>
     internal Task Flush() => Locked(static log => log._journal.WhenDurable(log._lastPosition));
 
-    internal Task SaveVote(long term, ulong candidate)
+    internal Task SaveVote(TermNumber term, ulong candidate)
     {
         lock (_gate)
         {
@@ -226,7 +244,7 @@ public sealed class RaftLog : IDisposable
 
     /// <summary>Appends an entry as the leader, without waiting for the flush. Returns its index, or null if its term is over.</summary>
     /// <exception cref="EtcdException">The entry does not fit into a record of the journal.</exception>
-    internal long? TryPropose(RaftEntry entry)
+    internal RaftIndex? TryPropose(RaftEntry entry)
     {
         // It would fail the journal of every member that receives it.
         EtcdException.ThrowIf(entry.Payload.Length > _journal.MaxPayloadBytes ? EtcdError.RequestTooLarge : null);
@@ -248,14 +266,14 @@ public sealed class RaftLog : IDisposable
     }
 
     /// <summary>Appends the leader's entries as a follower. The entry before the first one must match.</summary>
-    internal Task Accept(long first, IReadOnlyList<RaftEntry> entries)
+    internal Task Accept(RaftIndex first, IReadOnlyList<RaftEntry> entries)
     {
         lock (_gate)
         {
             for (var i = 0; i < entries.Count; i++)
             {
                 var index = first + i;
-                if (index > _commitIndex && (_content.TermAt(index) != entries[i].Term || !_safeguards.HasFlag(Safeguards.CutOnlyAtConflict)))
+                if (index > CommitIndex && (_content.TermAt(index) != entries[i].Term || !_safeguards.HasFlag(Safeguards.CutOnlyAtConflict)))
                 {
                     Stage(new JournalFrame.Entry(index, entries[i]));
                 }
@@ -263,7 +281,7 @@ public sealed class RaftLog : IDisposable
 
             // A request can carry two voter changes with a commit index from before both. The second proves that the first is committed.
             if (entries.Any(static entry => entry.Kind == EntryKind.Voters)
-                && VoterChanges(_commitIndex, first + entries.Count - 1).SkipLast(1).LastOrDefault() is not 0 and var committed)
+                && VoterChanges(CommitIndex, first + entries.Count - 1).SkipLast(1).LastOrDefault() is { Value: not 0 } committed)
             {
                 return Task.WhenAll(Flush(), Commit(committed, CancellationToken.None).AsTask());
             }
@@ -279,19 +297,26 @@ public sealed class RaftLog : IDisposable
         lock (_gate)
         {
             // The commit index may have passed the snapshot since the library checked it.
-            return snapshot.Index <= _commitIndex ? Flush() : Rebase(new JournalFrame.Base(_content.Vote, _content.TermAt(snapshot.Index) == snapshot.Term ? _content.LastIndex : snapshot.Index, snapshot));
+            if (snapshot.Index <= CommitIndex)
+            {
+                return Flush();
+            }
+
+            var lastKept = _content.TermAt(snapshot.Index) == snapshot.Term ? _content.LastIndex : snapshot.Index;
+            return Rebase(new JournalFrame.Base(_content.Vote, lastKept, snapshot));
         }
     }
 
     /// <summary>Advances the commit index, once the entry is durable here. The library counts the leader toward the quorum without asking for a flush.</summary>
     /// <returns>The number of newly committed entries.</returns>
-    internal async ValueTask<long> Commit(long index, CancellationToken cancellationToken)
+    internal async ValueTask<long> Commit(RaftIndex index, CancellationToken cancellationToken)
     {
         Task durable;
         lock (_gate)
         {
             cancellationToken.ThrowIfCancellationRequested();
-            durable = index > _commitIndex && _safeguards.HasFlag(Safeguards.LeaderFlush) ? _journal.WhenDurable(_content.PositionOf(index)) : Task.CompletedTask;
+            var needsFlush = index > CommitIndex && _safeguards.HasFlag(Safeguards.LeaderFlush);
+            durable = needsFlush ? _journal.WhenDurable(_content.PositionOf(index)) : Task.CompletedTask;
         }
 
         await durable.WaitAsync(cancellationToken);
@@ -306,7 +331,7 @@ public sealed class RaftLog : IDisposable
     /// <param name="entry">The committed entry.</param>
     /// <param name="knownInTerm">The other member's term. Only leaders of that term or a later one are certain to have the entry.</param>
     /// <param name="cancellationToken">A token that cancels the wait for the disk.</param>
-    internal async ValueTask LearnCommit((long Index, long Term) entry, long knownInTerm, CancellationToken cancellationToken)
+    internal async ValueTask LearnCommit((RaftIndex Index, TermNumber Term) entry, TermNumber knownInTerm, CancellationToken cancellationToken)
     {
         if (knownInTerm <= Term && TermAt(entry.Index) == entry.Term)
         {
@@ -324,11 +349,12 @@ public sealed class RaftLog : IDisposable
 
     private long Stage(JournalFrame frame)
     {
-        _content.Apply(_lastPosition = _journal.Stage(frame), frame);
+        _lastPosition = _journal.Stage(frame);
+        _content.Apply(_lastPosition, frame);
         return _lastPosition;
     }
 
-    private IEnumerable<long> VoterChanges(long after, long through)
+    private IEnumerable<RaftIndex> VoterChanges(RaftIndex after, RaftIndex through)
     {
         for (var index = after + 1; index <= through; index++)
         {
@@ -339,15 +365,15 @@ public sealed class RaftLog : IDisposable
         }
     }
 
-    private long AdvanceCommit(long index, VoterSet? voters = null)
+    private long AdvanceCommit(RaftIndex index, VoterSet? voters = null)
     {
-        var count = index - _commitIndex;
+        var count = index - CommitIndex;
         if (count <= 0)
         {
             return 0;
         }
 
-        if (voters is null && VoterChanges(_commitIndex, index).LastOrDefault() is not 0 and var change)
+        if (voters is null && VoterChanges(CommitIndex, index).LastOrDefault() is { Value: not 0 } change)
         {
             voters = VoterSet.Decode(_content[change].Payload.Span);
             if (change > _content.StoredCommitIndex)
@@ -362,7 +388,7 @@ public sealed class RaftLog : IDisposable
             _votersChanged.Notify();
         }
 
-        Interlocked.Exchange(ref _commitIndex, index);
+        CommitIndex = index;
         _waiters.Complete(index);
         _committed.Notify();
         return count;

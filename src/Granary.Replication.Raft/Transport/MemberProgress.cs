@@ -1,4 +1,5 @@
 using System.Collections.Concurrent;
+using Granary.Replication.Raft.Storage;
 using Granary.Replication.Roles;
 
 namespace Granary.Replication.Raft.Transport;
@@ -38,7 +39,7 @@ internal sealed class MemberProgress
         }
     }
 
-    public long MatchOf(ulong member, long term)
+    public RaftIndex MatchOf(ulong member, TermNumber term)
     {
         if (!_members.TryGetValue(member, out var progress))
         {
@@ -80,7 +81,7 @@ internal sealed class MemberProgress
 
         public LastTime Measured { get; } = new();
 
-        public (long Term, long Index) Match { get; set; }
+        public (TermNumber Term, RaftIndex Index) Match { get; set; }
 
         public TimeSpan RoundTrip { get; set; } = TimeSpan.MaxValue;
     }

@@ -1,3 +1,5 @@
+using Granary.Replication.Raft.Storage;
+
 namespace Granary.Replication.Raft.Transport;
 
 /// <summary>The response to a <see cref="RaftRequest"/>.</summary>
@@ -5,4 +7,4 @@ namespace Granary.Replication.Raft.Transport;
 /// <param name="IsAccepted">Whether the vote was granted, or the entries or the snapshot are durable.</param>
 /// <param name="LastPossibleMatch">For rejected entries, the index from which the leader should retry.</param>
 /// <param name="Committed">For a pre-vote, the last entry that the responder knew to be committed before it read its term.</param>
-public readonly record struct RaftResponse(long Term, bool IsAccepted, long LastPossibleMatch = 0, (long Index, long Term) Committed = default);
+public readonly record struct RaftResponse(TermNumber Term, bool IsAccepted, RaftIndex LastPossibleMatch = default, (RaftIndex Index, TermNumber Term) Committed = default);

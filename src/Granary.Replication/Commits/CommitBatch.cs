@@ -12,7 +12,7 @@ namespace Granary.Replication.Commits;
 /// <param name="Requests">The trace contexts of the batch's sampled requests.</param>
 public sealed record CommitBatch(
     BatchEvaluation Evaluation,
-    long EvaluatedAt,
-    long Term,
+    RecordIndex EvaluatedAt,
+    TermNumber Term,
     IReadOnlyList<RangeId> Ranges,
     IReadOnlyList<ActivityContext> Requests);

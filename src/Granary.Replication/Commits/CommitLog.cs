@@ -187,8 +187,15 @@ public sealed partial class CommitLog : ICommitLog, IDisposable
     }
 
     // How long the log's thread waits when there is nothing to write.
-    private TimeSpan WaitTimeout() =>
-        CanApplyDeferred ? TimeSpan.Zero : _space.NeedsPolling ? ShortageCheckInterval : Timeout.InfiniteTimeSpan;
+    private TimeSpan WaitTimeout()
+    {
+        if (CanApplyDeferred)
+        {
+            return TimeSpan.Zero;
+        }
+
+        return _space.NeedsPolling ? ShortageCheckInterval : Timeout.InfiniteTimeSpan;
+    }
 
     private List<PendingRecord>? TakeGroup()
     {
@@ -256,9 +263,9 @@ public sealed partial class CommitLog : ICommitLog, IDisposable
         // Each retry counts as a new write. For a full disk, leadership must go to a member with free space and not to any.
         _applies.Begin();
         _space.RecordShortage(exception);
-        var goesOn = _waiting.WaitFor(FullStoreRetryInterval);
-        _waiting.Refuse(goesOn ? EtcdError.NoSpace : EtcdError.Stopped);
-        return goesOn;
+        var isRunning = _waiting.WaitFor(FullStoreRetryInterval);
+        _waiting.Refuse(isRunning ? EtcdError.NoSpace : EtcdError.Stopped);
+        return isRunning;
     }
 
     private void FailPermanently(List<PendingRecord> group, Exception exception)

@@ -60,15 +60,32 @@ internal sealed partial class GroupCommit
     public TimeSpan? PipelineInterval => _serialGroups > 0 ? null : _records.PipelineInterval;
 
     /// <summary>The time until the next group may start; infinite if a group in flight must complete first.</summary>
-    public TimeSpan StartDelay => IsIdle ? TimeSpan.Zero
-        : PipelineInterval - Stopwatch.GetElapsedTime(_lastStart) is not { } left ? Timeout.InfiniteTimeSpan
-        : TimeSpan.FromMilliseconds(Math.Max(0, Math.Round(left.TotalMilliseconds)));
+    public TimeSpan StartDelay
+    {
+        get
+        {
+            if (IsIdle)
+            {
+                return TimeSpan.Zero;
+            }
+
+            if (PipelineInterval is not { } interval)
+            {
+                return Timeout.InfiniteTimeSpan;
+            }
+
+            // The log's thread waits in whole milliseconds.
+            var left = interval - Stopwatch.GetElapsedTime(_lastStart);
+            return TimeSpan.FromMilliseconds(Math.Max(0, Math.Round(left.TotalMilliseconds)));
+        }
+    }
 
     /// <summary>Sequences and writes a group, and starts its flush. Returns a task that completes when the group is durable.</summary>
     /// <exception cref="LogFailedException">It is unknown which records of the group are durable.</exception>
     public Task Start(List<PendingRecord> records)
     {
-        var group = new Group(records, CommitSpan.Start(records), _lastStart = Stopwatch.GetTimestamp());
+        var group = new Group(records, CommitSpan.Start(records), Stopwatch.GetTimestamp());
+        _lastStart = group.StartedAt;
         _inFlight.Enqueue(group);
         (group.Commits, group.Bytes) = Write(records);
         var needsGap = records.Exists(static one => one is PendingBatch { Record: null, Batch.Evaluation.ReliesOnFirstRevision: true });
@@ -155,17 +172,18 @@ internal sealed partial class GroupCommit
     private void BeginTerm(CommitLogOptions options)
     {
         var state = _replica.State;
+        var clusterId = state.ClusterId != 0 ? state.ClusterId : options.InitialClusterId;
         var term = new TermRecord(
             options.Leadership?.Term ?? state.Term + 1,
             options.Leadership?.LeaderId ?? RandomId.New(),
-            state.ClusterId != 0 ? state.ClusterId : options.InitialClusterId != 0 ? options.InitialClusterId : RandomId.New(),
+            clusterId != 0 ? clusterId : RandomId.New(),
             options.Leadership?.MemberId ?? (state.MemberId != 0 ? state.MemberId : RandomId.New()),
             state.Ranges ?? options.InitialRanges);
         Encode(term);
         var index = AppendEncoded();
         _records.Flush();
         _applies.Begin();
-        _replica.Apply(index, term);
+        _replica.Apply(index.Value, term);
         _replica.Publish();
 
         // A term must not start on a store that cannot accept writes.
@@ -188,7 +206,7 @@ internal sealed partial class GroupCommit
         var version = _clusterVersion();
         foreach (var pending in group)
         {
-            if (_sequencer.Sequence(pending, _replica.State.Term, _space.Disk) is { } record)
+            if (_sequencer.Sequence(pending, new TermNumber(_replica.State.Term), _space.Disk) is { } record)
             {
                 var logged = pending.Origins is { } origins ? new OriginsRecord(origins, record) : record;
                 Encode(logged);
@@ -226,7 +244,7 @@ internal sealed partial class GroupCommit
             {
                 if (pending.Record is { } record)
                 {
-                    _replica.Apply(pending.Index, record, retry);
+                    _replica.Apply(pending.Index.Value, record, retry);
                     _sequencer.OnApplied(pending);
                 }
             }
@@ -243,11 +261,11 @@ internal sealed partial class GroupCommit
         record.Encode(_encoded);
     }
 
-    private long AppendEncoded()
+    private RecordIndex AppendEncoded()
     {
         _records.BeginRecord(_encoded.Written.Length).Write(_encoded.Written);
         _replicaFlush.Note(_encoded.Written.Length);
-        return _records.EndRecord();
+        return new RecordIndex(_records.EndRecord());
     }
 
     [LoggerMessage(

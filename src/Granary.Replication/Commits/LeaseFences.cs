@@ -10,16 +10,16 @@ internal sealed class LeaseFences
 {
     private const int MaxEntries = 200_000;
 
-    private readonly Dictionary<long, long> _changed = [];
-    private readonly Dictionary<long, long> _touched = [];
+    private readonly Dictionary<long, RecordIndex> _changed = [];
+    private readonly Dictionary<long, RecordIndex> _touched = [];
 
     // The entries up to this index were discarded to bound memory. A batch that involves leases and was evaluated earlier conflicts.
-    private long _forgotten;
+    private RecordIndex _forgotten;
 
     /// <summary>Whether the leases that a batch depends on are unchanged.</summary>
     /// <param name="facts">The batch's read set of leases.</param>
     /// <param name="evaluatedAt">The applied index of the state on which the batch was evaluated.</param>
-    public bool Hold(LeaseFacts facts, long evaluatedAt)
+    public bool Hold(LeaseFacts facts, RecordIndex evaluatedAt)
     {
         if (facts.IsEmpty)
         {
@@ -51,7 +51,7 @@ internal sealed class LeaseFences
     }
 
     /// <summary>Records the lease changes of a sequenced batch.</summary>
-    public void Note(LeaseFacts facts, IReadOnlyList<LeaseChange> changes, long index)
+    public void Note(LeaseFacts facts, IReadOnlyList<LeaseChange> changes, RecordIndex index)
     {
         foreach (var lease in facts.Touched)
         {

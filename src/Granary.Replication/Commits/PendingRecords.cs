@@ -12,7 +12,7 @@ internal abstract class PendingRecord
 {
     public LogRecord? Record { get; set; }
 
-    public long Index { get; set; }
+    public RecordIndex Index { get; set; }
 
     /// <summary>The origins to log with the record; null if it has none.</summary>
     public abstract IReadOnlyList<LoggedOrigin>? Origins { get; }

@@ -59,7 +59,7 @@ internal sealed class Sequencer(ReplicaState state, QuotaCounters quotas, int ma
     private AuthState _auth = state.Auth;
 
     // The index of the last alarm, auth or limit record. A batch evaluated before it conflicts.
-    private long _rulesIndex;
+    private RecordIndex _rulesIndex;
 
     /// <summary>The revision after all sequenced records, whether or not they have been applied.</summary>
     public long LastRevision { get; private set; } = state.Revision;
@@ -72,9 +72,14 @@ internal sealed class Sequencer(ReplicaState state, QuotaCounters quotas, int ma
     {
         foreach (var (quota, change) in (pending as PendingBatch)?.Batch.Evaluation.Quotas?.Changes ?? [])
         {
-            if ((_unappliedUsage[quota.Prefix] = _unappliedUsage.GetValueOrDefault(quota.Prefix) - change) == default)
+            var remaining = _unappliedUsage.GetValueOrDefault(quota.Prefix) - change;
+            if (remaining == default)
             {
                 _unappliedUsage.Remove(quota.Prefix);
+            }
+            else
+            {
+                _unappliedUsage[quota.Prefix] = remaining;
             }
         }
     }
@@ -82,22 +87,23 @@ internal sealed class Sequencer(ReplicaState state, QuotaCounters quotas, int ma
     /// <summary>
     /// Validates a pending record and returns the log record to append. Returns null if it is rejected, conflicts or changes nothing.
     /// </summary>
-    public LogRecord? Sequence(PendingRecord pending, long term, DiskCapacity space)
+    public LogRecord? Sequence(PendingRecord pending, TermNumber term, DiskCapacity space)
     {
         switch (pending)
         {
-            case PendingFence { Origin: { } fenced } when fenced.Term == term:
+            case PendingFence { Origin: { } fenced } when fenced.Term == term.Value:
                 _fenced.Add(fenced.Process, fenced.Sequence);
                 return null;
 
-            case PendingAdminRecord { Content: LeaseCheckpointRecord checkpoint } when checkpoint.Term != term:
-            case PendingSystemRecord { Origin: { } origin } when origin.Term != term || IsFenced(origin.Process, origin.Sequence):
+            case PendingAdminRecord { Content: LeaseCheckpointRecord checkpoint } when checkpoint.Term != term.Value:
+            case PendingSystemRecord { Origin: { } origin } when origin.Term != term.Value || IsFenced(origin.Process, origin.Sequence):
                 pending.Fail(new EtcdException(EtcdError.LeaderChanged));
                 return null;
 
             case PendingCompaction compaction:
-                if ((AccessRules.CheckAdmin(_auth, compaction.Caller)
-                    ?? CompactionRules.Check(compaction.Revision, _compactedRevision, LastRevision)) is { } error)
+                var error = AccessRules.CheckAdmin(_auth, compaction.Caller)
+                    ?? CompactionRules.Check(compaction.Revision, _compactedRevision, LastRevision);
+                if (error is not null)
                 {
                     compaction.Refuse(new EtcdException(error));
                     return null;
@@ -112,7 +118,8 @@ internal sealed class Sequencer(ReplicaState state, QuotaCounters quotas, int ma
                     return null;
                 }
 
-                return admin.Content is RangeChangeRecord { Change: var idle } && ReferenceEquals(_ranges.With(idle), _ranges) ? null : admin.Content;
+                var changesNothing = admin.Content is RangeChangeRecord ranges && ReferenceEquals(_ranges.With(ranges.Change), _ranges);
+                return changesNothing ? null : admin.Content;
 
             case PendingAuthChange change:
                 return change.Evaluate(_auth);
@@ -131,12 +138,7 @@ internal sealed class Sequencer(ReplicaState state, QuotaCounters quotas, int ma
                 }
 
                 var first = LastRevision + 1;
-                if (!_ranges.Contains(batch.Ranges)
-                    || (batch.Evaluation.ReliesOnFirstRevision && batch.Evaluation.FirstRevision != first)
-                    || batch.EvaluatedAt < _rulesIndex
-                    || batch.Evaluation.Origins?.Any(one => IsFenced(one.Process, one.Sequence)) is true
-                    || !_leases.Hold(batch.Evaluation.Leases, batch.EvaluatedAt)
-                    || batch.Evaluation.Quotas?.Fits(UsageOf) is false)
+                if (Conflicts(batch, first))
                 {
                     return null;
                 }
@@ -152,7 +154,7 @@ internal sealed class Sequencer(ReplicaState state, QuotaCounters quotas, int ma
     /// <summary>
     /// Accounts for a record that was appended, so that later ones are validated against it. Returns its number of commits.
     /// </summary>
-    public int Advance(PendingRecord pending, LogRecord record, long index)
+    public int Advance(PendingRecord pending, LogRecord record, RecordIndex index)
     {
         if (pending is PendingBatch { Batch.Evaluation: var evaluation })
         {
@@ -188,6 +190,23 @@ internal sealed class Sequencer(ReplicaState state, QuotaCounters quotas, int ma
             default:
                 return 0;
         }
+    }
+
+    private bool Conflicts(CommitBatch batch, long firstRevision)
+    {
+        var evaluation = batch.Evaluation;
+        var hasLostRange = !_ranges.Contains(batch.Ranges);
+        var hasLostRevisions = evaluation.ReliesOnFirstRevision && evaluation.FirstRevision != firstRevision;
+        var haveRulesChanged = batch.EvaluatedAt < _rulesIndex;
+        if (hasLostRange || hasLostRevisions || haveRulesChanged)
+        {
+            return true;
+        }
+
+        var isFenced = evaluation.Origins?.Any(origin => IsFenced(origin.Process, origin.Sequence)) is true;
+        var haveLeasesChanged = !_leases.Hold(evaluation.Leases, batch.EvaluatedAt);
+        var exceedsQuota = evaluation.Quotas?.Fits(UsageOf) is false;
+        return isFenced || haveLeasesChanged || exceedsQuota;
     }
 
     private EtcdError? Check(LogRecord record) => record switch

@@ -41,8 +41,8 @@ public interface ILeadership
     Task Changed(Leader seen, CancellationToken cancellationToken);
 
     /// <summary>Waits until this process has applied the record with the given index.</summary>
-    ValueTask WaitForApplied(long index, CancellationToken cancellationToken);
+    ValueTask WaitForApplied(RecordIndex index, CancellationToken cancellationToken);
 
     /// <summary>Waits until this process's replica has reached the given revision.</summary>
-    ValueTask WaitForRevision(long revision, CancellationToken cancellationToken);
+    ValueTask WaitForRevision(StoreRevision revision, CancellationToken cancellationToken);
 }

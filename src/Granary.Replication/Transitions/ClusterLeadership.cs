@@ -50,9 +50,9 @@ internal sealed class ClusterLeadership(RoleLoop roles, ILogEngine engine, Known
 
     public Task Changed(Leader seen, CancellationToken cancellationToken) => known.Changed(seen, cancellationToken);
 
-    public ValueTask WaitForApplied(long index, CancellationToken cancellationToken) => new(follower.Reached(state => state.AppliedIndex >= index, cancellationToken));
+    public ValueTask WaitForApplied(RecordIndex index, CancellationToken cancellationToken) => new(follower.Reached(state => state.AppliedIndex >= index.Value, cancellationToken));
 
-    public ValueTask WaitForRevision(long revision, CancellationToken cancellationToken) => new(follower.Reached(state => state.Revision >= revision, cancellationToken));
+    public ValueTask WaitForRevision(StoreRevision revision, CancellationToken cancellationToken) => new(follower.Reached(state => state.Revision >= revision.Value, cancellationToken));
 
     /// <summary>Whether requests can be served under a leader: it sends heartbeats, and this member has all records from before its term.</summary>
     public bool CanServe(Leader leader) => leader.IsOwn || (leader.Term > 0 && replica.State.LeaderId == leader.Id && IsLeaderAlive);

@@ -50,10 +50,10 @@ public sealed class SoleLeadership : ILeadership, IDisposable
     public Task Changed(Leader seen, CancellationToken cancellationToken) =>
         _cluster?.Changed(seen, cancellationToken) ?? _own.Changed(seen, cancellationToken);
 
-    public ValueTask WaitForApplied(long index, CancellationToken cancellationToken) =>
+    public ValueTask WaitForApplied(RecordIndex index, CancellationToken cancellationToken) =>
         _cluster?.WaitForApplied(index, cancellationToken) ?? default;
 
-    public ValueTask WaitForRevision(long revision, CancellationToken cancellationToken) =>
+    public ValueTask WaitForRevision(StoreRevision revision, CancellationToken cancellationToken) =>
         _cluster?.WaitForRevision(revision, cancellationToken) ?? default;
 
     public void Dispose() => _own.Dispose();

@@ -1,4 +1,5 @@
 using Granary.Model;
+using Granary.Replication;
 using Granary.Replication.Roles;
 
 namespace Granary.Grains.Tests.Cluster;
@@ -24,7 +25,7 @@ internal sealed class FixedLeadership(bool isLeader) : ILeadership
 
     public Task Changed(Leader seen, CancellationToken cancellationToken) => Task.Delay(Timeout.InfiniteTimeSpan, cancellationToken);
 
-    public ValueTask WaitForApplied(long index, CancellationToken cancellationToken) => default;
+    public ValueTask WaitForApplied(RecordIndex index, CancellationToken cancellationToken) => default;
 
-    public ValueTask WaitForRevision(long revision, CancellationToken cancellationToken) => default;
+    public ValueTask WaitForRevision(StoreRevision revision, CancellationToken cancellationToken) => default;
 }

@@ -1,3 +1,4 @@
+using Granary.Replication;
 using Granary.Replication.Raft.Storage;
 
 namespace Granary.Raft.Tests.Simulation;
@@ -16,25 +17,26 @@ internal sealed class Checker(VoterSet founders)
 
     private readonly Lock _gate = new();
     private readonly List<string> _violations = [];
-    private readonly Dictionary<long, ulong> _leaders = [];
-    private readonly Dictionary<(ulong Member, long Term), ulong> _votes = [];
-    private readonly Dictionary<(long Index, long Term), (long? PreviousTerm, string Payload)> _written = [];
-    private readonly Dictionary<long, RaftEntry> _committed = [];
+    private readonly Dictionary<TermNumber, ulong> _leaders = [];
+    private readonly Dictionary<(ulong Member, TermNumber Term), ulong> _votes = [];
+    private readonly Dictionary<(RaftIndex Index, TermNumber Term), (TermNumber? PreviousTerm, string Payload)> _written = [];
+    private readonly Dictionary<RaftIndex, RaftEntry> _committed = [];
 
     // By index, a term in which the entry was known to be committed. Only the leaders of earlier terms may lack it.
-    private readonly Dictionary<long, long> _committedIn = [];
+    private readonly Dictionary<RaftIndex, TermNumber> _committedIn = [];
     private readonly Dictionary<ulong, DiskModel> _disks = [];
-    private readonly List<(long Index, long Term, VoterSet Voters)> _voterSets = [(1, 1, founders)];
-    private long _published;
-    private long _visible;
+    private readonly List<(RaftIndex Index, TermNumber Term, VoterSet Voters)> _voterSets = [(1, 1, founders)];
+    private RaftIndex _published;
+    private RaftIndex _visible;
+    private RaftIndex _acknowledged;
 
     public IReadOnlyList<string> Violations => Locked(_violations.ToList);
 
     /// <summary>The highest index whose proposal has succeeded.</summary>
-    public long LastAcknowledged { get => Interlocked.Read(ref field); private set => Interlocked.Exchange(ref field, value); }
+    public RaftIndex LastAcknowledged => Locked(() => _acknowledged);
 
     /// <summary>The index of the latest write that a read at any member may have returned.</summary>
-    public long LastVisible => Locked(() => _visible);
+    public RaftIndex LastVisible => Locked(() => _visible);
 
     /// <summary>How often a witness has discarded entries.</summary>
     public int WitnessTrims { get; private set; }
@@ -45,10 +47,10 @@ internal sealed class Checker(VoterSet founders)
 
     public void Report(string property, string detail) => Locked(() => Require(false, property, detail));
 
-    public void ActsAsLeader(ulong member, long term) => Locked(() =>
+    public void ActsAsLeader(ulong member, TermNumber term) => Locked(() =>
         Require(_leaders.TryAdd(term, member) || _leaders[term] == member, ElectionSafety, $"members {_leaders[term]} and {member} both lead term {term}"));
 
-    public void GrantedVote(ulong member, long term, ulong candidate) => Locked(() =>
+    public void GrantedVote(ulong member, TermNumber term, ulong candidate) => Locked(() =>
         Require(_votes.TryAdd((member, term), candidate) || _votes[(member, term)] == candidate, ElectionSafety, $"member {member} voted twice in term {term}"));
 
     /// <summary>Applies the frames of one flush to the model of a member's disk.</summary>
@@ -75,19 +77,19 @@ internal sealed class Checker(VoterSet founders)
     });
 
     /// <summary>Records an entry that a member, whose current term is given, knows to be committed.</summary>
-    public void Applied(ulong member, long term, long index, RaftEntry entry) => Locked(() =>
+    public void Applied(ulong member, TermNumber term, RaftIndex index, RaftEntry entry) => Locked(() =>
     {
-        _committedIn[index] = Math.Min(term, _committedIn.GetValueOrDefault(index, term));
+        _committedIn[index] = _committedIn.TryGetValue(index, out var earlier) && earlier < term ? earlier : term;
         return Require(
             _committed.TryAdd(index, entry) || (_committed[index].Term == entry.Term && _committed[index].Payload.Span.SequenceEqual(entry.Payload.Span)),
             StateMachineSafety,
             $"member {member} has another committed entry at index {index}");
     });
 
-    public void Acknowledged(ulong leader, long index, RaftEntry entry) => Locked(() =>
+    public void Acknowledged(ulong leader, RaftIndex index, RaftEntry entry) => Locked(() =>
     {
         Applied(leader, entry.Term, index, entry);
-        LastAcknowledged = Math.Max(LastAcknowledged, index);
+        _acknowledged = RaftIndex.Max(LastAcknowledged, index);
 
         // The voter changes that precede the entry in the leader's log. Its member list may lag the last of them by one.
         var quorums = _voterSets
@@ -104,24 +106,24 @@ internal sealed class Checker(VoterSet founders)
     /// <param name="member">The member that served a linearizable read.</param>
     /// <param name="required">The last index that was acknowledged before the read started.</param>
     /// <param name="seen">The index that the read saw.</param>
-    public void Read(ulong member, long required, long seen) => Locked(() => Require(seen >= required, StaleRead, $"member {member} read at index {seen} after {required} was acknowledged"));
+    public void Read(ulong member, RaftIndex required, RaftIndex seen) => Locked(() => Require(seen >= required, StaleRead, $"member {member} read at index {seen} after {required} was acknowledged"));
 
     /// <summary>Compares a log that has just replayed its journal with everything that its member has flushed.</summary>
     public void Recovered(ulong member, RaftLog log) => Locked(() =>
         Require(DiskOf(member).Matches(log), Durability, $"member {member} has not recovered what it had flushed"));
 
     /// <summary>Records that a leader's own reads will see the entries up to an index.</summary>
-    public void Published(long index) => Locked(() => _published = Math.Max(_published, index));
+    public void Published(RaftIndex index) => Locked(() => _published = RaftIndex.Max(_published, index));
 
     /// <summary>Records that a member's reads see a write.</summary>
-    public void MadeVisible(ulong member, long index) => Locked(() =>
+    public void MadeVisible(ulong member, RaftIndex index) => Locked(() =>
     {
-        _visible = Math.Max(_visible, index);
+        _visible = RaftIndex.Max(_visible, index);
         return Require(index <= _published, Publication, $"member {member} applied entry {index} before a leader did");
     });
 
     /// <summary>Checks a new base: it describes the committed log, and replaces no write after the applied index.</summary>
-    public void Trimmed(ulong member, LogBase last, long applied) => Locked(() =>
+    public void Trimmed(ulong member, LogBase last, RaftIndex applied) => Locked(() =>
     {
         var voters = _voterSets.Where(set => set.Index == 1 || (set.Index <= last.Index && IsCommitted(set.Index, set.Term)))
             .MaxBy(static set => set.Index).Voters;
@@ -142,11 +144,11 @@ internal sealed class Checker(VoterSet founders)
     /// <summary>Whether an entry changes the state machine.</summary>
     public static bool IsWrite(RaftEntry entry) => entry is { Kind: EntryKind.Data, Payload.IsEmpty: false };
 
-    private bool IsCommitted(long index, long term) => _committed.GetValueOrDefault(index)?.Term == term;
+    private bool IsCommitted(RaftIndex index, TermNumber term) => _committed.GetValueOrDefault(index)?.Term == term;
 
     private DiskModel DiskOf(ulong member) => _disks.TryGetValue(member, out var known) ? known : _disks[member] = new DiskModel();
 
-    private void Written(ulong member, long index, RaftEntry entry, long? previousTerm)
+    private void Written(ulong member, RaftIndex index, RaftEntry entry, TermNumber? previousTerm)
     {
         var content = (previousTerm, Convert.ToHexString(entry.Payload.Span));
         if (_written.TryAdd((index, entry.Term), content) && entry.Kind == EntryKind.Voters)

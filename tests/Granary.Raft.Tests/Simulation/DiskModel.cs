@@ -1,3 +1,4 @@
+using Granary.Replication;
 using Granary.Replication.Raft.Storage;
 
 namespace Granary.Raft.Tests.Simulation;
@@ -5,16 +6,16 @@ namespace Granary.Raft.Tests.Simulation;
 /// <summary>The Raft state that a member has flushed. It shares no logic with the log, so that a bug there cannot hide itself.</summary>
 internal sealed class DiskModel
 {
-    private readonly Dictionary<long, RaftEntry> _entries = [];
+    private readonly Dictionary<RaftIndex, RaftEntry> _entries = [];
 
     public JournalFrame.Vote Vote { get; private set; } = new(0, 0);
 
     public LogBase Base { get; private set; } = LogBase.None;
 
-    public long? TermAt(long index) => index == Base.Index ? Base.Term : _entries.GetValueOrDefault(index)?.Term;
+    public TermNumber? TermAt(RaftIndex index) => index == Base.Index ? Base.Term : _entries.GetValueOrDefault(index)?.Term;
 
     /// <summary>Whether the disk has an entry, or a base that replaces it.</summary>
-    public bool Holds(long index, long term) => index <= Base.Index || TermAt(index) == term;
+    public bool Holds(RaftIndex index, TermNumber term) => index <= Base.Index || TermAt(index) == term;
 
     /// <summary>Whether a log has exactly this state.</summary>
     public bool Matches(RaftLog log) =>
@@ -41,5 +42,5 @@ internal sealed class DiskModel
         }
     }
 
-    private void Remove(Func<long, bool> isGone) => _entries.Keys.Where(isGone).ToList().ForEach(index => _entries.Remove(index));
+    private void Remove(Func<RaftIndex, bool> isGone) => _entries.Keys.Where(isGone).ToList().ForEach(index => _entries.Remove(index));
 }

@@ -1,3 +1,4 @@
+using Granary.Replication;
 using Granary.Replication.Raft.Consensus;
 using Granary.Replication.Raft.Membership;
 using Granary.Replication.Raft.Snapshots;
@@ -15,7 +16,7 @@ internal sealed class MemberProcess(SimulatedCluster cluster, SimulatedMember me
 {
     private readonly CancellationTokenSource _crashed = new();
     private readonly Lock _gate = new();
-    private long _applied = member.CheckpointIndex;
+    private long _applied = member.CheckpointIndex.Value;
     private Task _fetching = Task.CompletedTask;
     private Task _running = Task.CompletedTask;
     private volatile RaftTerm? _term;
@@ -35,7 +36,11 @@ internal sealed class MemberProcess(SimulatedCluster cluster, SimulatedMember me
     /// <summary>The term in which this process believes that it is the leader, or null.</summary>
     public RaftTerm? Term => _term is { Lost.IsCancellationRequested: false } term ? term : null;
 
-    public long Applied => Interlocked.Read(ref _applied);
+    public RaftIndex Applied
+    {
+        get => new(Interlocked.Read(ref _applied));
+        private set => Interlocked.Exchange(ref _applied, value.Value);
+    }
 
     public FreezableClock Clock { get; } = new();
 
@@ -53,7 +58,7 @@ internal sealed class MemberProcess(SimulatedCluster cluster, SimulatedMember me
         lock (_gate)
         {
             Trim();
-            member.CheckpointIndex = _applied;
+            member.CheckpointIndex = Applied;
             return Log.Checkpoint(Log.Base);
         }
     }
@@ -65,7 +70,7 @@ internal sealed class MemberProcess(SimulatedCluster cluster, SimulatedMember me
         {
             if (!cluster.Publishes)
             {
-                Log.Trim(Math.Min(_applied, Log.CommitIndex));
+                Log.Trim(RaftIndex.Min(Applied, Log.CommitIndex));
                 return;
             }
 
@@ -76,27 +81,27 @@ internal sealed class MemberProcess(SimulatedCluster cluster, SimulatedMember me
                 cluster.Checker.Applied(Id, Log.Term, before.Index + 1 + offset, entry);
             }
 
-            var record = entries.Take((int)(_applied - before.Index)).Max(static entry => EntryPayload.GroupOf(entry)?.Last)
-                ?? EntryPayload.SummaryOf(before).LastRecord;
-            LogTrimmer.Trim(Log, Published.Publication, IsWitness ? long.MaxValue : record, limit: 0, IsWitness);
+            var record = entries.Take((int)(Applied - before.Index)).Max(static entry => EntryPayload.GroupOf(entry)?.Last)
+                ?? EntryPayload.LastRecordOf(before);
+            LogTrimmer.Trim(Log, Published.Publication, IsWitness ? RecordIndex.MaxValue : record, limit: 0, IsWitness);
 
             // A later base may be that of a snapshot which has arrived meanwhile.
             var last = Log.Base;
             if (last.Index > before.Index && last.Index <= before.Index + entries.Count)
             {
-                cluster.Checker.Trimmed(Id, last, IsWitness ? last.Index : _applied);
+                cluster.Checker.Trimmed(Id, last, IsWitness ? last.Index : Applied);
                 if (IsWitness)
                 {
                     cluster.Checker.WitnessTrimmed(Id, last);
                 }
             }
 
-            _applied = Math.Max(_applied, last.Index);
+            Applied = RaftIndex.Max(Applied, last.Index);
         }
     }
 
     /// <summary>Applies the entries up to a committed one as the leader, and then lets the followers do so.</summary>
-    public void Publish(long index, long term)
+    public void Publish(RaftIndex index, TermNumber term)
     {
         cluster.Checker.Published(index);
         ApplyThrough(index);
@@ -108,7 +113,7 @@ internal sealed class MemberProcess(SimulatedCluster cluster, SimulatedMember me
     {
         if (cluster.Publishes && publication is not null)
         {
-            Published.Publish(publication.Last.Index, publication.Last.Term, publication.ReplicatedIndex, publication.SecuredIndex);
+            Published.Learn(publication);
 
             // It may wait for a stalled disk, until the process crashes.
             _ = Published.Deliver(Crashed);
@@ -124,7 +129,7 @@ internal sealed class MemberProcess(SimulatedCluster cluster, SimulatedMember me
         {
             if (IsWitness && !Crashed.IsCancellationRequested)
             {
-                member.CheckpointIndex = _applied = Math.Max(_applied, index);
+                member.CheckpointIndex = Applied = RaftIndex.Max(Applied, index);
             }
 
             _fetching = member.CheckpointIndex < index && _fetching.IsCompleted ? Task.Run(() => Fetch(source)) : _fetching;
@@ -156,12 +161,12 @@ internal sealed class MemberProcess(SimulatedCluster cluster, SimulatedMember me
         // A witness has no snapshot, so any other member's will do.
         var index = cluster.Running.Where(other => source == cluster.Witness ? !other.IsWitness : other.Id == source)
             .Where(other => !cluster.Network.IsBlocked(other.Id, Id))
-            .Max(static other => (long?)other.Applied) ?? 0;
+            .Max(static other => (RaftIndex?)other.Applied) ?? 0;
         lock (_gate)
         {
             if (!Crashed.IsCancellationRequested && index > 0)
             {
-                member.CheckpointIndex = _applied = Math.Max(_applied, index);
+                member.CheckpointIndex = Applied = RaftIndex.Max(Applied, index);
                 cluster.CountSnapshot();
             }
         }
@@ -177,22 +182,22 @@ internal sealed class MemberProcess(SimulatedCluster cluster, SimulatedMember me
         }
     }
 
-    private void ApplyThrough(long index)
+    private void ApplyThrough(RaftIndex index)
     {
         lock (_gate)
         {
-            var slice = Log.Read(_applied + 1, index, long.MaxValue);
+            var slice = Log.Read(Applied + 1, index, long.MaxValue);
             if (slice.Snapshot is { Index: var first })
             {
-                throw new InvalidOperationException($"The log of member {Id} starts after {first}, but it has applied only {_applied}.");
+                throw new InvalidOperationException($"The log of member {Id} starts after {first}, but it has applied only {Applied}.");
             }
 
             foreach (var entry in slice.Entries)
             {
-                cluster.Checker.Applied(Id, Log.Term, Interlocked.Increment(ref _applied), entry);
+                cluster.Checker.Applied(Id, Log.Term, ++Applied, entry);
                 if (cluster.Publishes && Checker.IsWrite(entry))
                 {
-                    cluster.Checker.MadeVisible(Id, _applied);
+                    cluster.Checker.MadeVisible(Id, Applied);
                 }
             }
         }

@@ -1,4 +1,5 @@
 using Granary.Mvcc.Errors;
+using Granary.Replication;
 using Granary.Replication.Engines;
 using Granary.Replication.Raft.Storage;
 using Granary.Replication.Raft.Transport;
@@ -87,7 +88,7 @@ internal sealed class SimulatedCluster : IAsyncDisposable
             member.Disk.IsStalled = false;
             var process = new MemberProcess(this, member);
             Checker.Recovered(id, process.Log);
-            await (isFounding ? process.Log.Bootstrap(_founders) : Task.CompletedTask);
+            await (isFounding ? process.Log.Bootstrap(_founders, term: 1) : Task.CompletedTask);
             await process.Start();
             member.Process = process;
         }
@@ -112,7 +113,7 @@ internal sealed class SimulatedCluster : IAsyncDisposable
     }
 
     /// <summary>Proposes a unique entry at a process. Returns its index, or null if the process is not the leader or the outcome is unknown.</summary>
-    public async Task<long?> TryWrite(MemberProcess? process, CancellationToken cancellationToken = default)
+    public async Task<RaftIndex?> TryWrite(MemberProcess? process, CancellationToken cancellationToken = default)
     {
         if (process?.Term is not { } term || process.IsWitness)
         {
@@ -120,7 +121,7 @@ internal sealed class SimulatedCluster : IAsyncDisposable
         }
 
         var record = Interlocked.Increment(ref _proposals);
-        var payload = EntryPayload.OfGroup(record, record, []);
+        var payload = EntryPayload.OfGroup(new RecordIndex(record), new RecordIndex(record), []);
         try
         {
             var index = await (IsPipelined && record % 16 != 0
@@ -165,9 +166,9 @@ internal sealed class SimulatedCluster : IAsyncDisposable
     }
 
     /// <summary>Writes at whichever member is the leader, until one write succeeds.</summary>
-    public async Task<(MemberProcess Leader, long Index)> Write()
+    public async Task<(MemberProcess Leader, RaftIndex Index)> Write()
     {
-        (MemberProcess? leader, long? index) = (null, null);
+        (MemberProcess? leader, RaftIndex? index) = (null, null);
         await Until("a write succeeds", async () => (index = await TryWrite(leader = Leader)) is not null);
         return (leader!, index!.Value);
     }

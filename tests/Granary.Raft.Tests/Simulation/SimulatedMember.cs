@@ -1,3 +1,5 @@
+using Granary.Replication.Raft.Storage;
+
 namespace Granary.Raft.Tests.Simulation;
 
 /// <summary>What outlives a member's processes: its disk, and the durable state of its state machine.</summary>
@@ -7,7 +9,7 @@ internal sealed class SimulatedMember(ulong id, SimulatedDisk disk)
 
     public SimulatedDisk Disk => disk;
 
-    public long CheckpointIndex { get; set; }
+    public RaftIndex CheckpointIndex { get; set; }
 
     /// <summary>Null while the member is down.</summary>
     public MemberProcess? Process { get; set; }

@@ -488,7 +488,7 @@ public sealed class CommitLogTests : IDisposable
             evaluation.Put(new PutRequest { Key = ByteString.CopyFromUtf8($"{prefix}{i}"), Value = ByteString.CopyFrom(new byte[valueBytes]) });
         }
 
-        return new CommitBatch(evaluation, view.State.AppliedIndex, _replica.State.Term, [new RangeId(1)], []);
+        return new CommitBatch(evaluation, new RecordIndex(view.State.AppliedIndex), new TermNumber(_replica.State.Term), [new RangeId(1)], []);
     }
 
     /// <summary>Deletes all keys, as a large deletion.</summary>
@@ -497,6 +497,6 @@ public sealed class CommitLogTests : IDisposable
         using var view = _replica.View();
         var evaluation = new BatchEvaluation(view, listedDeletions: 0);
         evaluation.DeleteRange(new DeleteRangeRequest { Key = KeyRange.All.Start, RangeEnd = KeyRange.All.End }, TestContext.Current.CancellationToken);
-        return new CommitBatch(evaluation, view.State.AppliedIndex, _replica.State.Term, [new RangeId(1)], []);
+        return new CommitBatch(evaluation, new RecordIndex(view.State.AppliedIndex), new TermNumber(_replica.State.Term), [new RangeId(1)], []);
     }
 }

@@ -1,5 +1,6 @@
 using Granary.Api;
 using Granary.Mvcc.Errors;
+using Granary.Replication;
 using Granary.Replication.Roles;
 using Granary.Storage.Replicas;
 
@@ -86,9 +87,9 @@ internal sealed class ScriptedRoles(Scheduler scheduler, ulong id, Replica repli
     public Task Changed(Leader seen, CancellationToken cancellationToken) =>
         ReferenceEquals(seen, Leader) ? NextChange : Task.CompletedTask;
 
-    public ValueTask WaitForApplied(long index, CancellationToken cancellationToken) => throw new NotSupportedException();
+    public ValueTask WaitForApplied(RecordIndex index, CancellationToken cancellationToken) => throw new NotSupportedException();
 
-    public ValueTask WaitForRevision(long revision, CancellationToken cancellationToken) => throw new NotSupportedException();
+    public ValueTask WaitForRevision(StoreRevision revision, CancellationToken cancellationToken) => throw new NotSupportedException();
 
     public void Dispose() => _over.Dispose();
 }

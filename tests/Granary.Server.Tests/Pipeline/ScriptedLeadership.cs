@@ -1,3 +1,4 @@
+using Granary.Replication;
 using Granary.Replication.Roles;
 using Granary.Replication.Transitions;
 
@@ -32,7 +33,7 @@ internal sealed class ScriptedLeadership(SoleLeadership real) : ILeadership
 
     public Task Changed(Leader seen, CancellationToken cancellationToken) => real.Changed(seen, cancellationToken);
 
-    public ValueTask WaitForApplied(long index, CancellationToken cancellationToken) => real.WaitForApplied(index, cancellationToken);
+    public ValueTask WaitForApplied(RecordIndex index, CancellationToken cancellationToken) => real.WaitForApplied(index, cancellationToken);
 
-    public ValueTask WaitForRevision(long revision, CancellationToken cancellationToken) => real.WaitForRevision(revision, cancellationToken);
+    public ValueTask WaitForRevision(StoreRevision revision, CancellationToken cancellationToken) => real.WaitForRevision(revision, cancellationToken);
 }

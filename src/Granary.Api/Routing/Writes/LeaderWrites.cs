@@ -3,6 +3,7 @@ using Granary.Grains.KeyRanges;
 using Granary.Grains.Tracing;
 using Granary.Mvcc.Auth;
 using Granary.Mvcc.Errors;
+using Granary.Replication;
 using Granary.Replication.Roles;
 
 namespace Granary.Api.Routing.Writes;
@@ -31,7 +32,7 @@ internal sealed class LeaderWrites(ILeadership leadership, ExactlyOnceWrites wri
             }
 
             var revision = header.Revision;
-            await WaitLocally(token => leadership.WaitForRevision(revision, token), cancellationToken);
+            await WaitLocally(token => leadership.WaitForRevision(new StoreRevision(revision), token), cancellationToken);
         }
 
         member.Complete(header);
@@ -45,7 +46,7 @@ internal sealed class LeaderWrites(ILeadership leadership, ExactlyOnceWrites wri
         var (index, leader) = await writes.Write(new RecordWrite(send), caller, cancellationToken);
         if (!leader.IsOwn)
         {
-            await WaitLocally(token => leadership.WaitForApplied(index, token), cancellationToken);
+            await WaitLocally(token => leadership.WaitForApplied(new RecordIndex(index), token), cancellationToken);
         }
     }
 
