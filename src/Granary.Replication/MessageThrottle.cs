@@ -1,14 +1,24 @@
 namespace Granary.Replication;
 
-/// <summary>Limits a log message that clients or load can trigger at any rate to ten per second. It is thread-safe.</summary>
-public sealed class MessageThrottle(TimeProvider time)
+/// <summary>Limits how often a log message is written. It is thread-safe.</summary>
+/// <param name="time">The clock.</param>
+/// <param name="interval">The length of a period, which starts with its first message.</param>
+/// <param name="messages">The number of messages that pass in a period.</param>
+public sealed class MessageThrottle(TimeProvider time, TimeSpan interval, int messages = 1)
 {
-    private const int MessagesPerSecond = 10;
-
     private readonly Lock _gate = new();
-    private long _secondStart = time.GetTimestamp();
+    private long _periodStart;
     private int _written;
     private long _suppressed;
+
+    /// <summary>Passes ten messages per second, which suits a message that clients or load can trigger at any rate.</summary>
+    public MessageThrottle(TimeProvider time)
+        : this(time, TimeSpan.FromSeconds(1), messages: 10)
+    {
+    }
+
+    /// <summary>Whether the message may be written.</summary>
+    public bool TryPass() => TryPass(out _);
 
     /// <summary>Whether the message may be written.</summary>
     /// <param name="suffix">Text to append to it, which reports how many messages were suppressed before it; usually empty.</param>
@@ -16,12 +26,13 @@ public sealed class MessageThrottle(TimeProvider time)
     {
         lock (_gate)
         {
-            if (time.GetElapsedTime(_secondStart) >= TimeSpan.FromSeconds(1))
+            if (_written == 0 || time.GetElapsedTime(_periodStart) >= interval)
             {
-                (_secondStart, _written) = (time.GetTimestamp(), 0);
+                _periodStart = time.GetTimestamp();
+                _written = 0;
             }
 
-            if (_written == MessagesPerSecond)
+            if (_written == messages)
             {
                 _suppressed++;
                 suffix = "";
@@ -29,7 +40,8 @@ public sealed class MessageThrottle(TimeProvider time)
             }
 
             suffix = _suppressed == 0 ? "" : $" ({_suppressed} similar messages were suppressed)";
-            (_written, _suppressed) = (_written + 1, 0);
+            _written++;
+            _suppressed = 0;
             return true;
         }
     }

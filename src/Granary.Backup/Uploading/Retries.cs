@@ -10,8 +10,8 @@ internal sealed partial class Retries(BackupMonitor monitor, TimeProvider time, 
     private static readonly Backoff Delays = new(TimeSpan.FromMilliseconds(100), TimeSpan.FromSeconds(2));
     private static readonly TimeSpan LogInterval = TimeSpan.FromMinutes(1);
 
-    // When each operation that is failing was last logged.
-    private readonly ConcurrentDictionary<string, long> _logged = new();
+    // The operations that are failing.
+    private readonly ConcurrentDictionary<string, MessageThrottle> _failing = new();
 
     /// <summary>Retries an operation until it succeeds.</summary>
     /// <exception cref="OperationCanceledException">The token was canceled.</exception>
@@ -40,9 +40,8 @@ internal sealed partial class Retries(BackupMonitor monitor, TimeProvider time, 
             cancellationToken.ThrowIfCancellationRequested();
             monitor.Failures.Add(1);
             monitor.SetError(operation, exception.Message);
-            if (!_logged.TryGetValue(operation, out var last) || time.GetElapsedTime(last) > LogInterval)
+            if (_failing.GetOrAdd(operation, _ => new MessageThrottle(time, LogInterval)).TryPass())
             {
-                _logged[operation] = time.GetTimestamp();
                 LogFailed(logger, exception is IOException or UnauthorizedAccessException or InvalidDataException ? null : exception, operation, exception.Message);
             }
 
@@ -50,7 +49,7 @@ internal sealed partial class Retries(BackupMonitor monitor, TimeProvider time, 
         }
 
         monitor.ClearError(operation);
-        if (_logged.TryRemove(operation, out _))
+        if (_failing.TryRemove(operation, out _))
         {
             LogRecovered(logger, operation);
         }

@@ -11,8 +11,7 @@ internal abstract class DirectCalls : ICalls
     protected const string WatchMethod = "/etcdserverpb.Watch/Watch";
     protected const string SnapshotMethod = "/etcdserverpb.Maintenance/Snapshot";
 
-    private static readonly TimeSpan FirstRetryDelay = TimeSpan.FromMilliseconds(10);
-    private static readonly TimeSpan MaxRetryDelay = TimeSpan.FromMilliseconds(500);
+    private static readonly RetryBackoff Backoff = new(TimeSpan.FromMilliseconds(10), TimeSpan.FromMilliseconds(500));
 
     private readonly TimeProvider _time;
 
@@ -33,7 +32,7 @@ internal abstract class DirectCalls : ICalls
         using var activity = Telemetry.Source.StartActivity(method.Name, ActivityKind.Client);
         var start = _time.GetTimestamp();
         var timeout = atMost < CallTimeout ? atMost.Value : CallTimeout;
-        var delay = FirstRetryDelay;
+        var delay = Backoff.First;
         var mayBeApplied = false;
         for (var attempt = 1; ; attempt++)
         {
@@ -51,7 +50,7 @@ internal abstract class DirectCalls : ICalls
                 if (IsRetryable(method.Kind, exception, attempt) && _time.GetElapsedTime(start) + delay < timeout)
                 {
                     await Task.Delay(delay, _time, cancellationToken).ConfigureAwait(false);
-                    delay = delay * 2 < MaxRetryDelay ? delay * 2 : MaxRetryDelay;
+                    delay = Backoff.Next(delay);
                     continue;
                 }
 

@@ -3,8 +3,7 @@ namespace Granary.Client.Connections;
 /// <summary>Selects endpoints round-robin, skipping those that are in backoff after a failure.</summary>
 internal sealed class Endpoints(IReadOnlyList<Endpoint> all, TimeProvider time) : IDisposable
 {
-    private static readonly TimeSpan MinBackoff = TimeSpan.FromMilliseconds(100);
-    private static readonly TimeSpan MaxBackoff = TimeSpan.FromSeconds(3);
+    private static readonly RetryBackoff Backoff = new(TimeSpan.FromMilliseconds(100), TimeSpan.FromSeconds(3));
 
     private readonly Lock _lock = new();
 
@@ -103,7 +102,7 @@ internal sealed class Endpoints(IReadOnlyList<Endpoint> all, TimeProvider time) 
 
     private void ExtendBackoff(int index)
     {
-        _backoffs[index] = _backoffs[index] == TimeSpan.Zero ? MinBackoff : TimeSpan.FromTicks(Math.Min(_backoffs[index].Ticks * 2, MaxBackoff.Ticks));
+        _backoffs[index] = Backoff.Next(_backoffs[index]);
         _backoffEnds[index] = time.GetTimestamp() + (long)(_backoffs[index].TotalSeconds * time.TimestampFrequency);
     }
 

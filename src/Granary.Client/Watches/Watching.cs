@@ -11,8 +11,7 @@ internal sealed class Watching(ICalls calls, KeyRange range, WatchOptions option
     // A server may not know a token, and that can happen repeatedly while servers join and leave.
     private const int MaxRejections = 3;
 
-    private static readonly TimeSpan MinBackoff = TimeSpan.FromMilliseconds(20);
-    private static readonly TimeSpan MaxBackoff = TimeSpan.FromSeconds(2);
+    private static readonly RetryBackoff Backoff = new(TimeSpan.FromMilliseconds(20), TimeSpan.FromSeconds(2));
 
     // Events received but not yet delivered: the rest of their revision may be in the next fragment.
     private readonly List<WatchEvent> _pending = [];
@@ -27,7 +26,7 @@ internal sealed class Watching(ICalls calls, KeyRange range, WatchOptions option
     public async IAsyncEnumerable<WatchUpdate> Run([EnumeratorCancellation] CancellationToken cancellationToken)
     {
         var hasDelivered = false;
-        for (var backoff = MinBackoff; ; backoff = backoff * 2 < MaxBackoff ? backoff * 2 : MaxBackoff)
+        for (var backoff = Backoff.First; ; backoff = Backoff.Next(backoff))
         {
             if (_next > 0 || await TryReadStartRevision(cancellationToken).ConfigureAwait(false))
             {
@@ -41,7 +40,7 @@ internal sealed class Watching(ICalls calls, KeyRange range, WatchOptions option
                     }
 
                     _rejections = 0;
-                    backoff = isCreation ? backoff : MinBackoff;
+                    backoff = isCreation ? backoff : Backoff.First;
                     if (update.Events.Count > 0 || (options.ReportProgress && !(hasDelivered && isCreation)))
                     {
                         hasDelivered = true;

@@ -1,4 +1,5 @@
 using Granary.Client;
+using Granary.Client.Connections;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Options;
@@ -14,8 +15,7 @@ namespace Granary.Orleans.Streams;
 /// </summary>
 internal sealed partial class GranaryStreamSubscription : IDisposable
 {
-    private static readonly TimeSpan FirstPause = TimeSpan.FromMilliseconds(100);
-    private static readonly TimeSpan LongestPause = TimeSpan.FromSeconds(10);
+    private static readonly RetryBackoff Backoff = new(TimeSpan.FromMilliseconds(100), TimeSpan.FromSeconds(10));
     private static readonly TimeSpan LongestQuiet = TimeSpan.FromSeconds(30);
 
     private readonly Func<WatchUpdate, Task> _onNext;
@@ -30,7 +30,7 @@ internal sealed partial class GranaryStreamSubscription : IDisposable
     // The delivery that the timer's next callback makes. It stays set until it succeeds.
     private Func<Task>? _tell;
     private TaskCompletionSource _told = new();
-    private TimeSpan _pause = FirstPause;
+    private TimeSpan _pause = Backoff.First;
 
     public GranaryStreamSubscription(
         IGrainBase grain, Func<CancellationToken, IAsyncEnumerable<WatchUpdate>> watch, Func<WatchUpdate, Task> onNext, Func<Exception, Task> onEnd)
@@ -87,7 +87,7 @@ internal sealed partial class GranaryStreamSubscription : IDisposable
     private Task TellInTurn(Func<Task> tell)
     {
         _ending.Token.ThrowIfCancellationRequested();
-        (_tell, _told, _pause) = (tell, new TaskCompletionSource(), FirstPause);
+        (_tell, _told, _pause) = (tell, new TaskCompletionSource(), Backoff.First);
         _timer.Change(TimeSpan.Zero, _quiet);
         return _told.Task.WaitAsync(_ending.Token);
     }
@@ -108,7 +108,7 @@ internal sealed partial class GranaryStreamSubscription : IDisposable
         {
             Log.Refused(_logger, exception, _pause);
             _timer.Change(_pause, _quiet);
-            _pause = _pause * 2 < LongestPause ? _pause * 2 : LongestPause;
+            _pause = Backoff.Next(_pause);
             return;
         }
 

@@ -123,14 +123,9 @@ internal sealed partial class PeerClient(IPeerGate gate, ClusterTimes times, Act
             catch (Exception exception) when (PeerConnection.IsFailure(exception))
             {
                 pool.FailedAttempts = (pool.FailedAttempts + 1) % urls.Count;
-                var reason = exception is OperationCanceledException ? "no response" : exception.GetBaseException().Message;
                 if (left == 1 || cancellationToken.IsCancellationRequested)
                 {
-                    if (!_isDisposed && Interlocked.Exchange(ref pool.LoggedFailure, reason) is var logged && logged != reason && (logged is null || exception is not OperationCanceledException))
-                    {
-                        Log.Unreachable(logger, member, url, reason);
-                    }
-
+                    ReportUnreachable(member, url, pool, exception);
                     throw;
                 }
             }
@@ -156,9 +151,25 @@ internal sealed partial class PeerClient(IPeerGate gate, ClusterTimes times, Act
         return connection;
     }
 
+    // Logs the start of an outage, and each new reason other than a timeout. Reasons can alternate, so those are throttled.
+    private void ReportUnreachable(ulong member, string url, Pool pool, Exception exception)
+    {
+        var isTimeout = exception is OperationCanceledException;
+        var reason = isTimeout ? "no response" : exception.GetBaseException().Message;
+        var logged = Interlocked.CompareExchange(ref pool.LoggedFailure, reason, null);
+        var mustLog = logged is null || (logged != reason && !isTimeout && pool.NewReasons.TryPass());
+        if (mustLog && !_isDisposed)
+        {
+            Volatile.Write(ref pool.LoggedFailure, reason);
+            Log.Unreachable(logger, member, url, reason);
+        }
+    }
+
     private sealed class Pool
     {
         public string? LoggedFailure;
+
+        public MessageThrottle NewReasons { get; } = new(TimeProvider.System, TimeSpan.FromSeconds(10), messages: 2);
 
         public ConcurrentStack<PeerConnection> Idle { get; } = new();
 

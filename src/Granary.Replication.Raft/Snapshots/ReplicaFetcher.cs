@@ -113,26 +113,22 @@ internal sealed partial class ReplicaFetcher(
             return;
         }
 
-        var (start, logged) = (options.Clock.GetTimestamp(), new LastTime());
+        var start = options.Clock.GetTimestamp();
+        var progress = new MessageThrottle(options.Clock, ProgressInterval);
         stored.Durable = StoredReplica.Nothing;
         replace(store => ReplicaCopy.Fill(store, chunks.Select((chunk, number) =>
         {
             cancellationToken.ThrowIfCancellationRequested();
-            Report(logged, () => Log.Loading(logger, lastRecord.Value, number));
+            if (progress.TryPass())
+            {
+                Log.Loading(logger, lastRecord.Value, number);
+            }
+
             return chunk;
         })));
         stored.Durable = lastRecord;
         Log.Loaded(logger, lastRecord.Value, options.Clock.GetElapsedTime(start).TotalSeconds);
     });
-
-    private static void Report(LastTime logged, Action log)
-    {
-        if (!logged.IsWithin(ProgressInterval))
-        {
-            logged.Note();
-            log();
-        }
-    }
 
     private async Task Fetch(RecordIndex record, ulong preferred, CancellationToken stopping)
     {
@@ -160,7 +156,8 @@ internal sealed partial class ReplicaFetcher(
     private async IAsyncEnumerable<Chunk> Receive(ulong source, RecordIndex record, [EnumeratorCancellation] CancellationToken stopping)
     {
         var request = new ChunkRequest { TransferId = RandomId.New(), MinRecord = record.Value };
-        var (logged, bytes) = (new LastTime(), 0L);
+        var progress = new MessageThrottle(options.Clock, ProgressInterval);
+        var bytes = 0L;
         for (var failures = 0; failures < (request.Number == 0 ? 1 : MaxAttempts);)
         {
             var response = await client.TryCall(source, new PeerRequest { Chunk = request }, ChunkTimeout, stopping);
@@ -178,7 +175,11 @@ internal sealed partial class ReplicaFetcher(
 
                 (failures, bytes) = (0, bytes + chunk.Data.Length);
                 request.Number++;
-                Report(logged, () => Log.Receiving(logger, chunk.LastRecord, source, bytes >> 20));
+                if (progress.TryPass())
+                {
+                    Log.Receiving(logger, chunk.LastRecord, source, bytes >> 20);
+                }
+
                 yield return chunk;
             }
             else if (++failures < MaxAttempts && request.Number > 0)

@@ -1,22 +1,18 @@
-using Granary.Replication.Roles;
 using Microsoft.Extensions.Logging;
 
 namespace Granary.Replication.Engines;
 
-/// <summary>Logs the failures of one retry loop: the first immediately, then one every five seconds. It is not thread-safe.</summary>
+/// <summary>Logs the failures of one retry loop: the first immediately, then one every five seconds.</summary>
 /// <param name="place">The engine's <see cref="IClusterEngine.Location"/>.</param>
 /// <param name="logger">The logger.</param>
 public sealed partial class RetryLog(string place, ILogger logger)
 {
-    private static readonly TimeSpan Interval = TimeSpan.FromSeconds(5);
-
-    private readonly LastTime _logged = new();
+    private readonly MessageThrottle _throttle = new(TimeProvider.System, TimeSpan.FromSeconds(5));
 
     public void Failed(string reason)
     {
-        if (!_logged.IsWithin(Interval))
+        if (_throttle.TryPass())
         {
-            _logged.Note();
             LogRetry(logger, place, reason);
         }
     }

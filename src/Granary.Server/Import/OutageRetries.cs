@@ -15,9 +15,11 @@ internal sealed class OutageRetries(string address, TimeProvider time)
 
     private readonly Lock _gate = new();
 
-    // When data last arrived, and when a lost connection was last reported.
+    // One lost connection fails several calls, and is reported once.
+    private readonly MessageThrottle _reports = new(time, Interval);
+
+    // When data last arrived.
     private long? _lastResponse;
-    private long? _lastReport;
 
     /// <summary>Records that the server has sent data.</summary>
     public void Responded()
@@ -49,17 +51,13 @@ internal sealed class OutageRetries(string address, TimeProvider time)
             {
                 return false;
             }
-
-            // One lost connection fails several calls; report it once.
-            if (_lastReport is { } lastReport && time.GetElapsedTime(lastReport) < Interval)
-            {
-                return true;
-            }
-
-            _lastReport = time.GetTimestamp();
         }
 
-        Console.Error.WriteLine($"granary: lost the connection to {address}: {exception.Message}; resuming");
+        if (_reports.TryPass())
+        {
+            Console.Error.WriteLine($"granary: lost the connection to {address}: {exception.Message}; resuming");
+        }
+
         return true;
     }
 }

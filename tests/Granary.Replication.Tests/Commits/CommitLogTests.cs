@@ -143,7 +143,7 @@ public sealed class CommitLogTests : IDisposable
         using var log = Open(new FaultyFiles((_, _) => false));
         await log.Administer(new RangeChangeRecord(new RangeChange(ByteString.CopyFromUtf8("m"), IsSplit: true, IsAutomatic: false)), Caller.Server);
         Assert.Equal(AppendOutcome.Conflict, await log.Append(Puts(1)));
-        var fenced = await Assert.ThrowsAsync<EtcdException>(() => log.Append(Puts(1) with { Term = log.Term - 1 }));
+        var fenced = await Assert.ThrowsAsync<EtcdException>(() => log.Append(Puts(1) with { Term = new TermNumber(log.Term - 1) }));
         Assert.Equal(EtcdError.LeaderChanged, fenced.Error);
         Assert.Equal(1, _replica.State.Revision);
     }
