@@ -4,6 +4,7 @@ using Granary.Model;
 using Granary.Protos;
 using Granary.Storage.Replicas;
 using Granary.Storage.Stores.Memory;
+using Granary.Streams.SiloStream;
 using Granary.TestSupport;
 using Microsoft.Extensions.DependencyInjection;
 using Orleans.Streams;

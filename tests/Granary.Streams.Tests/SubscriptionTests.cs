@@ -1,4 +1,5 @@
 using System.Collections.Concurrent;
+using Granary.Streams.Reading;
 using Microsoft.Extensions.DependencyInjection;
 using Orleans.Providers.Streams.Common;
 using Orleans.Serialization;

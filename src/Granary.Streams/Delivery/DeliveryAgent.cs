@@ -3,6 +3,7 @@ using Granary.Mvcc.Evaluation;
 using Granary.Protos;
 using Granary.Streams.Reading;
 using Granary.Streams.Registry;
+using Granary.Streams.Subscribers;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
 

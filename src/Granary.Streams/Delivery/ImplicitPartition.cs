@@ -5,6 +5,7 @@ using Granary.Mvcc.Keys;
 using Granary.Protos;
 using Granary.Streams.Reading;
 using Granary.Streams.Registry;
+using Granary.Streams.Subscribers;
 using Microsoft.Extensions.Logging;
 using Orleans.Runtime;
 

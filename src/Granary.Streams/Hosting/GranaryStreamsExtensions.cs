@@ -4,6 +4,7 @@ using Granary.Streams.Delivery;
 using Granary.Streams.Hosting;
 using Granary.Streams.Reading;
 using Granary.Streams.Registry;
+using Granary.Streams.SiloStream;
 using Granary.Streams.Subscribers;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Options;

@@ -1,6 +1,7 @@
 using Granary.Mvcc.Keys;
 using Granary.Protos;
 using Granary.Storage.Replicas;
+using Granary.Streams.SiloStream;
 
 namespace Granary.Streams.Reading;
 

@@ -2,6 +2,7 @@ using System.Text.Json;
 using Granary.Mvcc.Keys;
 using Granary.Protos;
 using Granary.Storage.Replicas;
+using Granary.Streams.Reading;
 using Microsoft.Extensions.Logging;
 using static Granary.Streams.Registry.Operations;
 

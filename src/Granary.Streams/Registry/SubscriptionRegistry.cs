@@ -1,6 +1,7 @@
 using System.Text.Json;
 using Granary.Mvcc.Keys;
 using Granary.Protos;
+using Granary.Streams.Reading;
 using Microsoft.Extensions.Logging;
 using Orleans.Runtime;
 using static Granary.Streams.Registry.Operations;

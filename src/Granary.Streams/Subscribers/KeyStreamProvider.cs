@@ -1,3 +1,4 @@
+using Granary.Streams.Reading;
 using Granary.Streams.Registry;
 using Microsoft.Extensions.DependencyInjection;
 using Orleans.Runtime;

@@ -2,7 +2,7 @@ using Google.Protobuf;
 using Granary.Grains.Watches;
 using Granary.Protos;
 using Granary.Storage.Replicas;
-using Granary.Streams;
+using Granary.Streams.SiloStream;
 
 namespace Granary.Grains.Tests.Watches;
 

@@ -4,6 +4,7 @@ using Granary.Mvcc.Evaluation;
 using Granary.Protos;
 using Granary.Storage.Replicas;
 using Granary.Storage.Stores.Memory;
+using Granary.Streams.Reading;
 using Granary.Streams.Registry;
 
 namespace Granary.Streams.Tests.Support;

@@ -1,6 +1,6 @@
 using Orleans.Streams;
 
-namespace Granary.Streams;
+namespace Granary.Streams.SiloStream;
 
 /// <summary>
 /// Every silo reads its own queue from its own replica, so there is nothing to balance and a silo's failure affects no other.

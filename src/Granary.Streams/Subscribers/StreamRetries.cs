@@ -2,7 +2,7 @@ using Granary.Replication;
 using Microsoft.Extensions.Logging;
 using Orleans.Runtime;
 
-namespace Granary.Streams;
+namespace Granary.Streams.Subscribers;
 
 /// <summary>The delay before a failed delivery is retried. A delivery is never abandoned.</summary>
 internal static partial class StreamRetries

@@ -1,4 +1,4 @@
-namespace Granary.Streams;
+namespace Granary.Streams.Reading;
 
 internal static class Background
 {

@@ -1,7 +1,7 @@
 using Google.Protobuf;
 using Granary.Mvcc.Keys;
 
-namespace Granary.Streams;
+namespace Granary.Streams.Reading;
 
 /// <summary>The keys in which durable subscriptions are stored.</summary>
 internal static class ReservedKeys

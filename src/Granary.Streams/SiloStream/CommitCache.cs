@@ -2,7 +2,7 @@ using Granary.Storage.Replicas;
 using Orleans.Runtime;
 using Orleans.Streams;
 
-namespace Granary.Streams;
+namespace Granary.Streams.SiloStream;
 
 /// <summary>
 /// The pulling agent's cache, implemented as a view of the replica. It stores nothing: each cursor reads at its own revision. Only

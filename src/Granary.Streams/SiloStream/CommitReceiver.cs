@@ -2,7 +2,7 @@ using Granary.Storage.Replicas;
 using Orleans.Runtime;
 using Orleans.Streams;
 
-namespace Granary.Streams;
+namespace Granary.Streams.SiloStream;
 
 /// <summary>
 /// Notifies the pulling agent of new commits. It waits for them inside the read, so delivery needs no polling and no timer.

@@ -3,7 +3,7 @@ using Orleans.Providers.Streams.Common;
 using Orleans.Runtime;
 using Orleans.Streams;
 
-namespace Granary.Streams;
+namespace Granary.Streams.SiloStream;
 
 /// <summary>
 /// A stream provider's only queue on this silo: the commits of the local replica. It is read-only, because writes go through the log.

@@ -1,7 +1,7 @@
 using Orleans.Runtime;
 using Orleans.Streams;
 
-namespace Granary.Streams;
+namespace Granary.Streams.SiloStream;
 
 /// <summary>
 /// Consecutive commits for one consumer. The sequence token is the last revision, so a consumer that resumes from it has them all.

@@ -5,7 +5,7 @@ using Granary.Mvcc.Keys;
 using Granary.Protos;
 using Granary.Storage.Replicas;
 
-namespace Granary.Streams;
+namespace Granary.Streams.SiloStream;
 
 /// <summary>
 /// Reads the replica's commits from any revision that is not compacted: from the in-memory feed, or from the store for older ones.
