@@ -3,7 +3,6 @@ using Granary.Mvcc.Evaluation;
 using Granary.Protos;
 using Granary.Streams.Reading;
 using Granary.Streams.Registry;
-using Granary.Streams.Subscribers;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
 
@@ -152,7 +151,7 @@ internal sealed partial class DeliveryAgent(
             }
             catch (Exception exception)
             {
-                await StreamRetries.Wait(services.Logger, exception, attempts, deleted[0].Stream, $"{deleted[0].Grain}", cancellationToken);
+                await services.Retries.Wait(exception, attempts, deleted[0].Stream, $"{deleted[0].Grain}", cancellationToken);
             }
         }
     }

@@ -1,5 +1,6 @@
 using Granary.Storage.Replicas;
 using Granary.Streams.Reading;
+using Granary.Streams.Subscribers;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Options;
 
@@ -12,4 +13,6 @@ internal sealed record DeliveryServices(
 {
     /// <summary>Identifies this silo to the grains that it delivers to.</summary>
     public Guid Owner { get; } = Guid.NewGuid();
+
+    public StreamRetries Retries { get; } = new(Logger);
 }

@@ -56,7 +56,7 @@ internal sealed class GrainDelivery(Subscription subscription, StreamCursor curs
             _attempted.TrySetResult();
             if (attempts > 0)
             {
-                await StreamRetries.Wait(services.Logger, failure, attempts, stream, grain.ToString(), cancellationToken);
+                await services.Retries.Wait(failure, attempts, stream, grain.ToString(), cancellationToken);
             }
         }
 

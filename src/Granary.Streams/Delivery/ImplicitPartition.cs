@@ -5,7 +5,6 @@ using Granary.Mvcc.Keys;
 using Granary.Protos;
 using Granary.Streams.Reading;
 using Granary.Streams.Registry;
-using Granary.Streams.Subscribers;
 using Microsoft.Extensions.Logging;
 using Orleans.Runtime;
 
@@ -106,7 +105,7 @@ internal sealed partial class ImplicitPartition : Partition
             catch (Exception exception)
             {
                 var stream = CommitStream.OfPrefix(_binding.Prefix.Span);
-                await StreamRetries.Wait(_services.Logger, exception, attempts, stream, $"grains of type {Id.Type}", cancellationToken);
+                await _services.Retries.Wait(exception, attempts, stream, $"grains of type {Id.Type}", cancellationToken);
             }
         }
     }

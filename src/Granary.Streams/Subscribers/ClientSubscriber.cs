@@ -9,6 +9,7 @@ internal sealed class ClientSubscriber(IGrainFactory grains, ILogger<ClientSubsc
 {
     private readonly Lock _gate = new();
     private readonly Dictionary<Guid, ClientSubscription> _subscriptions = [];
+    private readonly StreamRetries _retries = new(logger);
     private bool _isDisposed;
 
     public string Name { get; } = $"client {Guid.NewGuid():N}";
@@ -20,7 +21,7 @@ internal sealed class ClientSubscriber(IGrainFactory grains, ILogger<ClientSubsc
         lock (_gate)
         {
             ObjectDisposedException.ThrowIf(_isDisposed, this);
-            _subscriptions[id] = new ClientSubscription(stream, handler, grains, logger);
+            _subscriptions[id] = new ClientSubscription(stream, handler, grains, _retries, logger);
             _subscriptions[id].Start(start, reader, replaced: null);
         }
 
@@ -39,7 +40,7 @@ internal sealed class ClientSubscriber(IGrainFactory grains, ILogger<ClientSubsc
             if (from is { } start)
             {
                 current.Dispose();
-                _subscriptions[id] = new ClientSubscription(stream, handler, grains, logger);
+                _subscriptions[id] = new ClientSubscription(stream, handler, grains, _retries, logger);
                 _subscriptions[id].Start(start, NewReader(), current);
             }
             else

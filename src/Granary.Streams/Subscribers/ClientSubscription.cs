@@ -5,7 +5,8 @@ using Orleans.Runtime;
 namespace Granary.Streams.Subscribers;
 
 /// <summary>Reads a stream by long polling and passes it to a client's handler. It survives the loss of every silo.</summary>
-internal sealed class ClientSubscription(StreamId stream, CommitHandler handler, IGrainFactory grains, ILogger logger) : IDisposable
+internal sealed class ClientSubscription(
+    StreamId stream, CommitHandler handler, IGrainFactory grains, StreamRetries retries, ILogger logger) : IDisposable
 {
     private readonly CancellationTokenSource _stopping = new();
     private Task _running = Task.CompletedTask;
@@ -48,7 +49,7 @@ internal sealed class ClientSubscription(StreamId stream, CommitHandler handler,
                     reader = grains.GetGrain<IStreamReaderGrain>(Guid.NewGuid());
                 }
 
-                await StreamRetries.Wait(logger, exception, attempts, stream, "this client", cancellationToken);
+                await retries.Wait(exception, attempts, stream, "this client", cancellationToken);
             }
         }
 
