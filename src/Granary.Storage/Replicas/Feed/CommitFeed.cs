@@ -64,11 +64,12 @@ public sealed class CommitFeed(long revision, int maxBytes)
 
     /// <summary>Registers a subscriber, for which commits are retained until it has read them.</summary>
     /// <param name="next">The first revision that the subscriber will read.</param>
-    public FeedFollower Follow(long next)
+    /// <param name="filter">Skips the commits for which the subscriber need not be woken.</param>
+    public FeedFollower Follow(long next, ICommitFilter? filter = null)
     {
         lock (_gate)
         {
-            var follower = new FeedFollower(this) { Next = next };
+            var follower = new FeedFollower(this, filter) { Next = next };
             _followers.Add(follower);
             return follower;
         }
@@ -79,6 +80,26 @@ public sealed class CommitFeed(long revision, int maxBytes)
         lock (_gate)
         {
             _followers.Remove(follower);
+            if (_waiters.Find(waiter => waiter.Follower == follower) is { } waiting)
+            {
+                _waiters.Remove(waiting);
+                waiting.TrySetResult();
+            }
+        }
+    }
+
+    internal Task WaitForNext(FeedFollower follower)
+    {
+        lock (_gate)
+        {
+            if (_last >= follower.Next || !_followers.Contains(follower))
+            {
+                return Task.CompletedTask;
+            }
+
+            var waiter = new Waiter(follower);
+            _waiters.Add(waiter);
+            return waiter.Task;
         }
     }
 
@@ -95,7 +116,7 @@ public sealed class CommitFeed(long revision, int maxBytes)
                 return Task.CompletedTask;
             }
 
-            var waiter = new Waiter(revision);
+            var waiter = new Waiter(revision + 1);
             _waiters.Add(waiter);
             return waiter.Task.WaitAsync(cancellationToken);
         }
@@ -124,7 +145,7 @@ public sealed class CommitFeed(long revision, int maxBytes)
 
             for (var i = _waiters.Count - 1; i >= 0; i--)
             {
-                if (_waiters[i].Revision < _last)
+                if (_waiters[i].Next <= _last && !_waiters[i].TrySkip(commits))
                 {
                     _ready.Add(_waiters[i]);
                     _waiters.RemoveAt(i);
@@ -183,8 +204,20 @@ public sealed class CommitFeed(long revision, int maxBytes)
 
     private int Slot(long revision) => (int)(revision & (_ring.Length - 1));
 
-    private sealed class Waiter(long revision) : TaskCompletionSource
+    private sealed class Waiter : TaskCompletionSource
     {
-        public long Revision => revision;
+        private readonly long _next;
+
+        public Waiter(long next) => _next = next;
+
+        public Waiter(FeedFollower follower)
+            : base(TaskCreationOptions.RunContinuationsAsynchronously) => Follower = follower;
+
+        public FeedFollower? Follower { get; }
+
+        /// <summary>The revision that ends the wait.</summary>
+        public long Next => Follower?.Next ?? _next;
+
+        public bool TrySkip(List<AppliedCommit> commits) => Follower is not null && Follower.TrySkip(commits);
     }
 }
