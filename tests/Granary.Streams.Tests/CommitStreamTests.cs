@@ -88,6 +88,29 @@ public sealed class CommitStreamTests : IAsyncLifetime
     }
 
     [Fact]
+    public void A_large_commit_in_history_is_unlisted_and_its_neighbors_are_complete()
+    {
+        using var store = new TestStore(replicas: 1);
+        store.Put("before");
+        store.Put(SiloTest.Keys("a/", 4097));
+        store.Put(SiloTest.Keys("b/", 4096));
+        store.Put("after");
+        var commits = SiloCommits.Read(store.Replicas[0], 1)!.Concat(SiloCommits.Read(store.Replicas[0], 4)!);
+        Assert.Equal(
+            [(2L, 1, true), (3L, 0, false), (4L, 4096, true)],
+            commits.Select(static commit => (commit.Revision, commit.Events.Count, commit.Unlisted is null)));
+    }
+
+    [Fact]
+    public async Task An_application_cannot_subscribe_to_the_watch_stream()
+    {
+        var silo = _cluster!.Silos[0];
+        var provider = silo.ServiceProvider.GetRequiredService<IClusterClient>().GetStreamProvider(CommitStream.WatchProviderName);
+        var stream = provider.GetStream<Commit>(CommitStream.WatchesOf(silo.SiloAddress));
+        await Assert.ThrowsAsync<InvalidOperationException>(() => stream.SubscribeAsync(new Recorder()));
+    }
+
+    [Fact]
     public void A_token_that_is_compacted_is_a_miss_and_the_one_of_the_compaction_is_not()
     {
         for (var i = 0; i < 100; i++)
@@ -99,10 +122,10 @@ public sealed class CommitStreamTests : IAsyncLifetime
         var cache = new CommitCache(_replica);
         var stream = CommitStream.Of(_cluster!.Silos[0].SiloAddress);
         Assert.Throws<QueueCacheMissException>(() => cache.GetCacheCursor(stream, new RevisionToken(49)));
-        Assert.Null(CommitReader.Read(_replica, 49));
+        Assert.Null(SiloCommits.Read(_replica, 49));
         using var cursor = cache.GetCacheCursor(stream, new RevisionToken(50));
         Assert.True(cache.IsFollowed);
-        Assert.Equal([50L, 51L], CommitReader.Read(_replica, 50)!.Take(2).Select(commit => commit.Revision));
+        Assert.Equal([50L, 51L], SiloCommits.Read(_replica, 50)!.Take(2).Select(commit => commit.Revision));
     }
 
     [Fact]

@@ -1,4 +1,5 @@
 using Granary.Protos;
+using Granary.Streams.Reading;
 
 namespace Granary.Grains.Watches;
 
@@ -10,6 +11,9 @@ internal sealed class ProgressReports(IReadOnlyDictionary<long, WatchStream> str
 {
     // Notifications that were requested while the store was ahead of the commit stream.
     private readonly List<Due> _due = [];
+
+    /// <summary>Whether a notification waits for the live group to advance.</summary>
+    public bool HasPending => _due.Count > 0;
 
     /// <summary>Reports a stream's progress, now or as soon as the live group has reached a revision.</summary>
     /// <param name="stream">The stream's number.</param>
@@ -77,7 +81,7 @@ internal sealed class ProgressReports(IReadOnlyDictionary<long, WatchStream> str
                 continue;
             }
 
-            if (watcher.IsQuiet && watcher.State == WatcherState.Synced && watcher.StartRevision <= position)
+            if (watcher.IsQuiet && watcher.State == CursorState.Live && watcher.StartRevision <= position)
             {
                 stream.Reply(new WatchResponse { WatchId = watcher.Id }, position);
             }

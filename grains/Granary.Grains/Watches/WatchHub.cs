@@ -2,34 +2,19 @@ using Google.Protobuf;
 using Granary.Mvcc.Errors;
 using Granary.Mvcc.Keys;
 using Granary.Protos;
+using Granary.Storage.Replicas;
 using Granary.Streams;
 
 namespace Granary.Grains.Watches;
 
-/// <summary>
-/// Owns a silo's watch streams and its position in the commit stream, and dispatches each commit to the matching watchers. Not thread-safe.
-/// </summary>
-/// <remarks>
-/// <para>
-/// Each watcher receives its events in order, without gaps or duplicates. This follows from one invariant: a watcher records the position of
-/// its next event, nothing before that position is sent again, and the position advances only past events that its send buffer has accepted
-/// or that it does not watch. <see cref="WatcherStates"/> moves a watcher between live delivery and catch-up from history, which the
-/// <see cref="CatchUpScheduler"/> plans.
-/// </para>
-/// <para>
-/// A watcher joins the live group only at a revision boundary, and only when its next revision is greater than <see cref="Position"/>. It
-/// has then seen everything that the group has. If a pass took it further than the hub, live delivery skips the revisions that it already
-/// has. The commit stream itself is unreliable: a repeated commit is ignored, and a gap sends the synced watchers to history.
-/// </para>
-/// </remarks>
+/// <summary>Owns a silo's watch streams: creates and cancels their watchers, and reports their progress.</summary>
+/// <remarks><see cref="WatcherFanOut"/> delivers the events. Its lock also guards this object.</remarks>
 internal sealed class WatchHub
 {
     // As in etcd, an empty key stands for the smallest one.
     private static readonly ByteString SmallestKey = ByteString.CopyFrom(0);
 
     private readonly Dictionary<long, WatchStream> _streams = [];
-    private readonly WatcherStates _states;
-    private readonly CatchUpScheduler _catchUp;
     private readonly ProgressReports _progress;
     private readonly WatchMetrics _metrics;
 
@@ -38,15 +23,15 @@ internal sealed class WatchHub
     /// <param name="changesPerPass">The number of changes that one catch-up pass scans.</param>
     public WatchHub(long position, WatchMetrics metrics, int changesPerPass = 8192)
     {
-        Position = position;
         _metrics = metrics;
-        _states = new WatcherStates(Pins, metrics);
-        _catchUp = new CatchUpScheduler(_states, Pins, metrics, changesPerPass);
+        FanOut = new WatcherFanOut(position, Pins, metrics, changesPerPass);
         _progress = new ProgressReports(_streams);
     }
 
     /// <summary>The last revision delivered to the live group.</summary>
-    public long Position { get; private set; }
+    public long Position => FanOut.Position;
+
+    public WatcherFanOut FanOut { get; }
 
     public PinningWatchers Pins { get; } = new();
 
@@ -58,23 +43,31 @@ internal sealed class WatchHub
     {
         var stream = Stream(number, sendBuffer);
         var keys = KeysOf(request);
-        long? id = null;
-        var reason = request.StartRevision < 0 ? EtcdError.Compacted.Text
-            : keys.IsEmpty ? "mvcc: watcher range is empty"
-            : (id = stream.Id(request.WatchId)) is null ? "mvcc: duplicate watch ID provided on the WatchStream"
-            : null;
-        if (reason is not null)
+        if (request.StartRevision < 0)
         {
-            Reject(stream, reason, storeRevision);
+            Reject(stream, EtcdError.Compacted.Text, storeRevision);
+            return;
+        }
+
+        if (keys.IsEmpty)
+        {
+            Reject(stream, "mvcc: watcher range is empty", storeRevision);
+            return;
+        }
+
+        if (stream.Id(request.WatchId) is not { } id)
+        {
+            Reject(stream, "mvcc: duplicate watch ID provided on the WatchStream", storeRevision);
             return;
         }
 
         // Counted first, so that a client that has the response finds its watcher in the metrics.
         _metrics.Watchers.Add(1);
-        stream.Reply(new WatchResponse { WatchId = id!.Value, Created = true }, storeRevision);
-        var watcher = new Watcher(stream, id.Value, keys, request, request.StartRevision == 0 ? storeRevision + 1 : request.StartRevision);
+        stream.Reply(new WatchResponse { WatchId = id, Created = true }, storeRevision);
+        var next = request.StartRevision == 0 ? storeRevision + 1 : request.StartRevision;
+        var watcher = new Watcher(stream, id, keys, request, next);
         stream.Watchers.Add(watcher.Id, watcher);
-        _states.JoinOrQueue(watcher, Position);
+        FanOut.Schedule(watcher);
     }
 
     /// <summary>Returns the key range that a request watches.</summary>
@@ -88,7 +81,7 @@ internal sealed class WatchHub
     {
         if (_streams.TryGetValue(number, out var stream) && stream.Watchers.TryGetValue(id, out var watcher))
         {
-            _states.Remove(watcher, new WatchResponse { WatchId = id, Canceled = true }, storeRevision);
+            FanOut.Remove(watcher, new WatchResponse { WatchId = id, Canceled = true }, storeRevision);
         }
     }
 
@@ -99,7 +92,7 @@ internal sealed class WatchHub
         {
             foreach (var watcher in stream.Watchers.Values.ToList())
             {
-                _states.Remove(watcher);
+                FanOut.Remove(watcher);
             }
         }
     }
@@ -117,58 +110,34 @@ internal sealed class WatchHub
     {
         if (_streams.TryGetValue(number, out var stream))
         {
-            _states.Resume(stream);
+            FanOut.Resume(stream);
         }
     }
 
     /// <summary>Delivers a commit to the watchers of its keys. A duplicate is ignored; missing revisions are read from history.</summary>
     public void Deliver(Commit commit)
     {
-        if (commit.Revision <= Position)
+        var missing = commit.Revision - Position - 1;
+        if (missing > 0)
         {
-            return;
+            _metrics.Gaps.Add(missing);
         }
 
-        if (commit.Revision > Position + 1)
-        {
-            _metrics.Gaps.Add(commit.Revision - Position - 1);
-            SkipTo(commit.Revision);
-        }
-
-        if (commit.Unlisted is { } ranges)
-        {
-            // The commit is too large to carry its events.
-            foreach (var watcher in _states.Live.Watching(ranges, commit.Revision))
-            {
-                _states.CatchUpPinned(watcher, commit.Revision);
-            }
-        }
-        else
-        {
-            _states.Live.Deliver(commit);
-        }
-
-        Position = commit.Revision;
+        FanOut.Dispatch(commit);
         _progress.NotifyDue(Position);
     }
 
-    /// <summary>Catches up all watchers from history, because the commit stream has stalled.</summary>
-    public void AdvanceWithoutStream(long storeRevision)
+    /// <summary>Advances past the next commits, if they match no watcher and nothing else depends on them.</summary>
+    public bool TrySkip(IReadOnlyList<AppliedCommit> commits)
     {
-        _metrics.Gaps.Add(storeRevision - Position);
-        SkipTo(storeRevision + 1);
-        Position = storeRevision;
-        _progress.NotifyDue(Position);
+        // Notifying progress and finding the oldest pin take time for each watcher, which must not delay the log.
+        if (_progress.HasPending || Pins.Count > 0)
+        {
+            return false;
+        }
+
+        return FanOut.TryAdvancePast(commits);
     }
-
-    /// <inheritdoc cref="CatchUpScheduler.NextPass"/>
-    public CatchUpPass? NextPass() => _catchUp.NextPass();
-
-    /// <inheritdoc cref="CatchUpScheduler.Complete"/>
-    public void Complete(CatchUpPass pass) => _catchUp.Complete(pass, Position);
-
-    /// <inheritdoc cref="CatchUpScheduler.Abandon"/>
-    public void Abandon(CatchUpPass pass) => _catchUp.Abandon(pass);
 
     private WatchStream Stream(long number, WatchSendBuffer sendBuffer)
     {
@@ -182,19 +151,4 @@ internal sealed class WatchHub
 
     private static void Reject(WatchStream stream, string reason, long storeRevision) =>
         stream.Reply(new WatchResponse { WatchId = WatchStream.NoWatcher, Created = true, Canceled = true, CancelReason = reason }, storeRevision);
-
-    /// <summary>Sends the synced watchers that need a revision before <paramref name="revision"/> to history.</summary>
-    private void SkipTo(long revision)
-    {
-        foreach (var stream in _streams.Values)
-        {
-            foreach (var watcher in stream.Watchers.Values)
-            {
-                if (watcher.State == WatcherState.Synced && watcher.Next < revision)
-                {
-                    _states.CatchUpPinned(watcher, Math.Max(watcher.Next, Position + 1));
-                }
-            }
-        }
-    }
 }

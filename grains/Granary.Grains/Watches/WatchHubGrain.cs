@@ -7,6 +7,7 @@ using Granary.Protos;
 using Granary.Replication.Roles;
 using Granary.Storage.Replicas;
 using Granary.Streams;
+using Granary.Streams.Reading;
 using Microsoft.Extensions.Logging;
 using Orleans.Concurrency;
 using Orleans.GrainDirectory;
@@ -15,44 +16,45 @@ using Orleans.Streams;
 
 namespace Granary.Grains.Watches;
 
-/// <summary>Runs this silo's <see cref="WatchHub"/>: feeds it with the stream of commits and with the requests of watch streams, one at a time.</summary>
+/// <summary>Runs this silo's <see cref="WatchHub"/> on the stream of commits and the requests of watch streams.</summary>
+/// <remarks>
+/// <para>
+/// The grain filters its own stream: <see cref="TrySkip"/> advances the hub past commits that match no watcher. That method alone runs
+/// outside the grain's turns, and is the reason why they hold <see cref="Gate"/>.
+/// </para>
+/// <para>
+/// The implicit subscription is declared for members of earlier releases, whose hubs depend on it. Orleans may read a grain type's
+/// subscriptions from the manifest of any member.
+/// </para>
+/// </remarks>
 [Reentrant, KeepAlive, SiloPlacement, GrainDirectory(HomeDirectory.OfSilos), ImplicitStreamSubscription(CommitStream.WatchNamespace)]
 internal sealed partial class WatchHubGrain(
     Replica replica,
     ILeadership leadership,
     WatchStreams streams,
-    WatchDemand demand,
     ILocalSiloDetails silo,
     WatchMetrics metrics,
     ILogger<WatchHubGrain> logger)
-    : Grain, IWatchHubGrain, IAsyncBatchObserver<Commit>
+    : Grain, IWatchHubGrain, IAsyncBatchObserver<Commit>, ICommitFilter
 {
     private static readonly TimeSpan CheckInterval = TimeSpan.FromSeconds(1);
-    private static readonly TimeSpan PauseAfterFailedPass = TimeSpan.FromSeconds(1);
 
     // The number of consecutive checks without a leader after which streams that require one fail.
     private const int ChecksWithoutLeader = 3;
 
     private readonly WatchHub _hub = new(replica.State.Revision, metrics);
-    private Task _catchUp = Task.CompletedTask;
-    private bool _isDeactivated;
+    private CatchUpLoop? _catchUp;
+    private StreamSubscriptionHandle<Commit>? _subscription;
     private int _checksWithoutLeader;
 
-    // The store's revision and the hub's position at the last check.
-    private long _checkedRevision;
-    private long _checkedPosition;
+    public Lock Gate => _hub.FanOut.Gate;
 
     public override async Task OnActivateAsync(CancellationToken cancellationToken)
     {
-        var commits = this.GetStreamProvider(CommitStream.WatchProviderName).GetStream<Commit>(CommitStream.WatchesOf(silo.SiloAddress));
-        foreach (var subscription in await commits.GetAllSubscriptionHandles())
-        {
-            // The token's own commit may or may not be delivered again; it counts as delivered.
-            await subscription.ResumeAsync(this, new RevisionToken(_hub.Position));
-        }
-
-        demand.Begin();
+        _catchUp = new CatchUpLoop(_hub.FanOut, replica, exception => Log.PassFailed(logger, exception), PublishPosition);
         PublishPosition();
+        var commits = this.GetStreamProvider(CommitStream.ProviderName).GetStream<Commit>(CommitStream.WatchesOf(silo.SiloAddress));
+        _subscription = await commits.SubscribeAsync(this, new RevisionToken(_hub.Position + 1));
         this.RegisterGrainTimer(Check, CheckInterval, CheckInterval);
     }
 
@@ -64,13 +66,15 @@ internal sealed partial class WatchHubGrain(
             sendBuffer.Fail(new EtcdException(EtcdError.Stopped));
         }
 
-        _isDeactivated = true;
-        await _catchUp;
+        await _subscription!.UnsubscribeAsync();
+        await _catchUp!.Stop();
         replica.Pin.Update(null, null, 0);
     }
 
     public ValueTask Create(long stream, WatchCreateRequest request, Caller caller)
     {
+        // The revision is read under the lock, so that the hub cannot skip the new watcher's first commit.
+        using var locked = Gate.EnterScope();
         var state = replica.State;
         if (WatchAccess.Check(state.Auth, caller, request) is { } error)
         {
@@ -88,6 +92,7 @@ internal sealed partial class WatchHubGrain(
 
     public ValueTask Refuse(long stream, string reason)
     {
+        using var locked = Gate.EnterScope();
         if (streams.SendBuffer(stream) is { } sendBuffer)
         {
             _hub.Reject(stream, sendBuffer, reason, replica.State.Revision);
@@ -98,26 +103,29 @@ internal sealed partial class WatchHubGrain(
 
     public ValueTask Cancel(long stream, long watchId)
     {
-        // This may requeue watchers that waited for the canceled one's fragments, but need not start a catch-up. Between two fragments a
-        // watcher is either unsynced, so the catch-up loop is running, or stalled on a full send buffer, whose reader will call Resume.
+        using var locked = Gate.EnterScope();
         _hub.Cancel(stream, watchId, replica.State.Revision);
+        CatchUpIfIdle();
         return default;
     }
 
     public ValueTask RequestProgress(long stream)
     {
+        using var locked = Gate.EnterScope();
         _hub.RequestProgress(stream, replica.State.Revision);
         return default;
     }
 
     public ValueTask NotifyProgress(long stream)
     {
+        using var locked = Gate.EnterScope();
         _hub.NotifyProgress(stream, replica.State.Revision);
         return default;
     }
 
     public ValueTask Resume(long stream)
     {
+        using var locked = Gate.EnterScope();
         _hub.Resume(stream);
         CatchUpIfIdle();
         return default;
@@ -125,6 +133,7 @@ internal sealed partial class WatchHubGrain(
 
     public ValueTask Close(long stream)
     {
+        using var locked = Gate.EnterScope();
         _hub.Close(stream);
         return default;
     }
@@ -133,6 +142,7 @@ internal sealed partial class WatchHubGrain(
 
     public Task OnNextAsync(IList<SequentialItem<Commit>> items)
     {
+        using var locked = Gate.EnterScope();
         foreach (var item in items)
         {
             _hub.Deliver(item.Item);
@@ -143,49 +153,34 @@ internal sealed partial class WatchHubGrain(
         return Task.CompletedTask;
     }
 
+    public bool TrySkip(IReadOnlyList<AppliedCommit> commits)
+    {
+        if (!_hub.TrySkip(commits))
+        {
+            return false;
+        }
+
+        PublishPosition();
+        return true;
+    }
+
     public Task OnErrorAsync(Exception exception)
     {
-        // The next commit reveals the gap.
+        // The stream repeats the batch.
         Log.StreamFailed(logger, exception);
         return Task.CompletedTask;
     }
 
     private void PublishPosition()
     {
-        streams.RecordDelivered(_hub.Position);
         replica.Pin.Update(_hub.Position, _hub.Pins.OldestRevision(), _hub.Pins.Steps);
+        streams.RecordDelivered(_hub.Position);
     }
 
-    private void CatchUpIfIdle()
-    {
-        if (_catchUp.IsCompleted)
-        {
-            _catchUp = CatchUp();
-        }
-    }
-
-    private async Task CatchUp()
-    {
-        while (!_isDeactivated && _hub.NextPass() is { } pass)
-        {
-            try
-            {
-                await Task.Run(() => pass.Run(replica));
-                _hub.Complete(pass);
-                PublishPosition();
-            }
-            catch (Exception exception)
-            {
-                Log.PassFailed(logger, exception);
-                _hub.Abandon(pass);
-                await Task.Delay(PauseAfterFailedPass);
-            }
-        }
-    }
+    private void CatchUpIfIdle() => _catchUp!.StartIfNeeded(TaskScheduler.Current);
 
     private Task Check(CancellationToken cancellationToken)
     {
-        CheckStream();
         CheckLeader();
         if (streams.CheckBudget() is > 0 and var evicted)
         {
@@ -193,20 +188,6 @@ internal sealed partial class WatchHubGrain(
         }
 
         return Task.CompletedTask;
-    }
-
-    /// <summary>A fallback for the commit stream: if it stalls, watchers catch up from history every second.</summary>
-    private void CheckStream()
-    {
-        if (_hub.Position == _checkedPosition && _hub.Position < _checkedRevision)
-        {
-            Log.StreamStalled(logger, _hub.Position, _checkedRevision);
-            _hub.AdvanceWithoutStream(_checkedRevision);
-            PublishPosition();
-            CatchUpIfIdle();
-        }
-
-        (_checkedPosition, _checkedRevision) = (_hub.Position, replica.State.Revision);
     }
 
     private void CheckLeader()
@@ -223,11 +204,8 @@ internal sealed partial class WatchHubGrain(
 
     private static partial class Log
     {
-        [LoggerMessage(1, LogLevel.Warning, "The commit stream reported an error; reading the missed revisions from history.")]
+        [LoggerMessage(1, LogLevel.Warning, "The commit stream reported an error; retrying.")]
         public static partial void StreamFailed(ILogger logger, Exception exception);
-
-        [LoggerMessage(3, LogLevel.Warning, "The commit stream is stalled at revision {Position} while the store is at {Revision}; resuming from history.")]
-        public static partial void StreamStalled(ILogger logger, long position, long revision);
 
         [LoggerMessage(2, LogLevel.Error, "Could not catch up lagging watchers; retrying.")]
         public static partial void PassFailed(ILogger logger, Exception exception);

@@ -1,4 +1,5 @@
 using Granary.Protos;
+using Granary.Streams.Reading;
 
 namespace Granary.Grains.Watches;
 
@@ -37,6 +38,6 @@ internal sealed class WatchStream(WatchSendBuffer sendBuffer)
     public void Reply(WatchResponse response, long revision)
     {
         response.Header = new ResponseHeader { Revision = revision };
-        SendBuffer.Add(new OutgoingResponse(response, EventSize.OfReply));
+        SendBuffer.Add(new OutgoingResponse(response, EventSize.OfEnvelope));
     }
 }

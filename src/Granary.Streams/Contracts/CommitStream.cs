@@ -23,9 +23,7 @@ public static class CommitStream
     /// </summary>
     public const string PrefixesUnder = "granary-prefixes-under:";
 
-    /// <summary>
-    /// The name of the stream provider for the silo's watches. Its only subscriber is implicit, so it does not depend on any other silo.
-    /// </summary>
+    /// <summary>Another name of the provider <see cref="ProviderName"/> on a silo.</summary>
     public const string WatchProviderName = "granary-watches";
 
     /// <summary>The namespace of the watch streams.</summary>
@@ -55,13 +53,15 @@ public static class CommitStream
         prefix.IsEmpty ? StreamId.Create(Encoding.UTF8.GetString(PrefixNamespace), "") : StreamId.Create(PrefixNamespace, prefix);
 
     /// <summary>
-    /// Returns the ID of the stream of all commits at one silo. Its subscriptions can be lost when any silo fails, and it can skip commits,
-    /// so prefer <see cref="OfPrefix(string)"/>. A sequence token from one stream is valid on every other.
+    /// Returns the ID of the stream of all commits at one silo. It is superseded by <see cref="OfPrefix(string)"/>: its subscriptions can
+    /// be lost when any silo fails, and it can skip commits. A sequence token from one stream is valid on every other.
     /// </summary>
     public static StreamId Of(SiloAddress silo) => StreamId.Create(Namespace, silo.ToParsableString());
 
-    /// <summary>Returns the ID of a silo's watch stream.</summary>
+    /// <summary>Returns the ID of a silo's watch stream, to which only its watch hub can subscribe.</summary>
     public static StreamId WatchesOf(SiloAddress silo) => StreamId.Create(WatchNamespace, silo.ToParsableString());
+
+    internal static bool IsOfWatches(StreamId stream) => stream.GetNamespace() == WatchNamespace;
 
     internal static bool IsOfPrefix(StreamId stream) => stream.Namespace.Span.SequenceEqual(PrefixNamespace);
 

@@ -1,13 +1,13 @@
+using System.Diagnostics.CodeAnalysis;
+
 namespace Granary.Streams;
 
-/// <summary>Tracks whether this silo has had a watcher yet. Until it has, its watch stream stays idle.</summary>
+/// <summary>Has no effect: a silo's watch stream runs while its hub is subscribed.</summary>
 public sealed class WatchDemand
 {
-    private readonly TaskCompletionSource _begun = new(TaskCreationOptions.RunContinuationsAsynchronously);
-
-    /// <summary>Completes when the first watch starts.</summary>
-    internal Task Begun => _begun.Task;
-
-    /// <summary>Signals that a watch has started.</summary>
-    public void Begin() => _begun.TrySetResult();
+    /// <summary>Does nothing.</summary>
+    [SuppressMessage("Performance", "CA1822", Justification = "It is a part of the released API.")]
+    public void Begin()
+    {
+    }
 }

@@ -34,13 +34,14 @@ public static class GranaryStreamsExtensions
             "PubSubStore",
             static (OptionsBuilder<MemoryGrainStorageOptions> store) => store.Configure<Serializer>(
                 static (options, serializer) => options.GrainStorageSerializer = new OrleansGrainStorageSerializer(serializer)));
-        silo.Services.AddSingleton<WatchDemand>();
-        AddProvider(
-            silo, CommitStream.ProviderName, CommitStream.Of, WhenGrainsMaySubscribe, StreamPubSubType.ExplicitGrainBasedAndImplicit);
-        AddProvider(silo, CommitStream.WatchProviderName, CommitStream.WatchesOf, WhenAClientWatches, StreamPubSubType.ImplicitOnly);
+        AddSiloStream(silo);
+        silo.Services.AddSingleton<WatchSubscriber>().AddSingleton<WatchDemand>();
         AddKeyStreams(silo.Services).AddSingleton<CommitFanOut>().AddSingleton<ImplicitBindings>();
         silo.Services.AddSingleton<IConfigurationValidator, ImplicitSubscriptionCheck>();
         silo.Services.AddKeyedSingleton<IStreamProvider, SiloStreamProvider>(CommitStream.ProviderName);
+        silo.Services.AddKeyedSingleton<IStreamProvider>(
+            CommitStream.WatchProviderName,
+            static (services, _) => services.GetRequiredKeyedService<IStreamProvider>(CommitStream.ProviderName));
         return silo;
     }
 
@@ -86,19 +87,17 @@ public static class GranaryStreamsExtensions
         .AddSingleton<ClientSubscriber>()
         .AddHostedService(static provider => provider.GetRequiredService<ClientSubscriber>());
 
-    private static Task WhenGrainsMaySubscribe(IServiceProvider services) =>
-        services.GetService<GrainDemand>()?.Begun ?? Task.CompletedTask;
+    private static CommitQueueAdapter CreateQueueAdapter(IServiceProvider services, string name)
+    {
+        var stream = CommitStream.Of(services.GetRequiredService<ILocalSiloDetails>().SiloAddress);
+        var grainsMaySubscribe = services.GetService<GrainDemand>()?.Begun ?? Task.CompletedTask;
+        return new CommitQueueAdapter(name, services.GetRequiredService<Replica>(), stream, grainsMaySubscribe);
+    }
 
-    private static Task WhenAClientWatches(IServiceProvider services) => services.GetRequiredService<WatchDemand>().Begun;
-
-    private static void AddProvider(
-        ISiloBuilder silo, string provider, Func<SiloAddress, StreamId> nameStream, Func<IServiceProvider, Task> begins,
-        StreamPubSubType subscriptions) => silo.AddPersistentStreams(
-        provider,
-        (services, name) => new CommitQueueAdapter(
-            name, services.GetRequiredService<Replica>(), nameStream(services.GetRequiredService<ILocalSiloDetails>().SiloAddress),
-            begins(services)),
-        streams =>
+    private static void AddSiloStream(ISiloBuilder silo) => silo.AddPersistentStreams(
+        CommitStream.ProviderName,
+        CreateQueueAdapter,
+        static streams =>
         {
             streams.Configure<StreamPullingAgentOptions>(options => options.Configure(static agent =>
             {
@@ -108,7 +107,7 @@ public static class GranaryStreamsExtensions
                 // There is only one stream, and it must keep its subscribers while it is idle.
                 agent.StreamInactivityPeriod = Never;
             }));
-            streams.ConfigureStreamPubSub(subscriptions);
+            streams.ConfigureStreamPubSub(StreamPubSubType.ExplicitGrainBasedAndImplicit);
             streams.ConfigurePartitionBalancing(static (_, _) => new OwnQueueBalancer());
         });
 }

@@ -8,4 +8,11 @@ internal static class Background
         using var suppressed = ExecutionContext.SuppressFlow();
         return Task.Run(work);
     }
+
+    /// <summary>Starts work on a scheduler, such as a grain's, without the caller's trace and request context.</summary>
+    public static Task Run(Func<Task> work, TaskScheduler scheduler)
+    {
+        using var suppressed = ExecutionContext.SuppressFlow();
+        return Task.Factory.StartNew(work, CancellationToken.None, TaskCreationOptions.DenyChildAttach, scheduler).Unwrap();
+    }
 }

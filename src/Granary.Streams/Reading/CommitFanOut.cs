@@ -4,50 +4,39 @@ using Microsoft.Extensions.Logging;
 
 namespace Granary.Streams.Reading;
 
-/// <summary>Fills the buffers of all of a silo's cursors from its replica.</summary>
-/// <remarks>
-/// <para>Invariant: every event before a cursor's first unscanned revision is in its buffer, acknowledged, or covered by a gap.</para>
-/// <para>
-/// One loop dispatches the feed to the live cursors. It never waits for a reader and never reads the store: if a buffer is full, a commit
-/// is large, or the feed has dropped commits, the affected cursors leave at that revision. A second loop scans history for the lagging
-/// cursors, and each rejoins once it has reached the first loop's position. Neither loop runs without cursors.
-/// </para>
-/// </remarks>
-internal sealed partial class CommitFanOut(Replica replica, ILogger<CommitFanOut> logger) : IDisposable
+/// <summary>The fan-out to a silo's streams of keys and prefixes. It runs on the thread pool, and only while it has cursors.</summary>
+internal sealed partial class CommitFanOut : FanOut, ICommitFilter, IDisposable
 {
-    private const int CommitsPerRead = 128;
+    private static readonly PassLimits Limits = new(Cursors: int.MaxValue, Changes: 4096);
 
-    private static readonly TimeSpan RetryDelay = TimeSpan.FromSeconds(1);
+    private readonly CommitFeed _feed;
+    private readonly ILogger _logger;
+    private readonly CatchUpLoop _catchUp;
 
-    private readonly CancellationTokenSource _stopping = new();
-    private readonly LiveCursors _live = new();
-    private readonly List<CursorBuffer> _lagging = [];
-
-    // Held during a pass, so that none reads the replica after Dispose.
-    private readonly Lock _passGate = new();
-
+    private FeedReader? _reader;
+    private bool _isDisposed;
     private int _cursors;
-    private bool _isDispatching;
-    private bool _isCatchingUp;
-
-    // The next revision to dispatch to the live cursors.
-    private long _next;
     private long _lastUserRevision;
 
-    /// <summary>Guards this object and the buffers of its cursors.</summary>
-    public Lock Gate { get; } = new();
+    public CommitFanOut(Replica replica, ILogger<CommitFanOut> logger)
+        : base(position: 0, Limits)
+    {
+        _feed = replica.Feed;
+        _logger = logger;
+        _catchUp = new CatchUpLoop(this, replica, exception => LogUnreadable(logger, exception));
+    }
 
     /// <summary>The number of open cursors.</summary>
     public int CursorCount => Volatile.Read(ref _cursors);
 
-    /// <summary>The last dispatched revision that may have changed a key that is not reserved.</summary>
+    /// <summary>The last dispatched or skipped revision that may have changed a key that is not reserved.</summary>
     public long LastUserRevision => Volatile.Read(ref _lastUserRevision);
 
     /// <summary>Opens a cursor at the start of a revision, which may be compacted or in the future.</summary>
     /// <param name="scanFrom">A later revision, if the stream has nothing but <paramref name="first"/> before it.</param>
     public StreamCursor Open(KeyRange keys, long from, long? scanFrom = null, StreamItem? first = null)
     {
-        var buffer = new CursorBuffer(keys, from) { Scanned = new EventPosition(scanFrom ?? from) };
+        var buffer = new CursorBuffer(keys, from) { Position = new EventPosition(scanFrom ?? from) };
         if (first is not null)
         {
             buffer.Add(first);
@@ -56,32 +45,27 @@ internal sealed partial class CommitFanOut(Replica replica, ILogger<CommitFanOut
         lock (Gate)
         {
             _cursors++;
-            if (!_isDispatching)
+            if (_reader is null && !_isDisposed)
             {
-                _isDispatching = true;
-                SkipToEnd();
-                var follower = replica.Feed.Follow(_next);
-                _ = Background.Run(() => DispatchFeed(follower));
+                StartReading();
             }
 
             Schedule(buffer);
+            _catchUp.StartIfNeeded(TaskScheduler.Default);
         }
 
         return new StreamCursor(this, buffer);
     }
-
-    /// <summary>Returns the first revision that has not been scanned completely for a cursor. The caller holds the lock.</summary>
-    public long FirstUnscanned(CursorBuffer cursor) =>
-        cursor.State == CursorState.Live ? Math.Max(_next, cursor.Scanned.Revision) : cursor.Scanned.Revision;
 
     public void Acknowledge(CursorBuffer cursor, StreamBatch batch)
     {
         lock (Gate)
         {
             cursor.Remove(batch);
-            if (cursor.State == CursorState.Paused)
+            if (cursor.State == CursorState.Paused && !cursor.IsFull)
             {
                 Schedule(cursor);
+                _catchUp.StartIfNeeded(TaskScheduler.Default);
             }
         }
     }
@@ -90,176 +74,134 @@ internal sealed partial class CommitFanOut(Replica replica, ILogger<CommitFanOut
     {
         lock (Gate)
         {
-            if (cursor.State == CursorState.Live)
+            if (cursor.State == CursorState.Closed)
             {
-                LeaveLive(cursor);
+                return;
             }
 
-            if (cursor.State != CursorState.Closed)
+            Move(cursor, CursorState.Closed);
+            _cursors--;
+            if (_cursors == 0)
             {
-                cursor.State = CursorState.Closed;
-                _cursors--;
+                _reader?.Dispose();
+                _reader = null;
             }
         }
     }
 
     public void Dispose()
     {
-        _stopping.Cancel();
-        _passGate.Enter();
-        _passGate.Exit();
+        lock (Gate)
+        {
+            _isDisposed = true;
+            _reader?.Dispose();
+        }
+
+        // The replica is closed next.
+        _catchUp.Stop().Wait();
     }
 
-    /// <summary>Decides how a cursor that is neither live nor queued continues.</summary>
-    private void Schedule(CursorBuffer cursor)
+    bool ICommitFilter.TrySkip(IReadOnlyList<AppliedCommit> commits)
     {
-        if (cursor.IsFull)
+        if (!TryAdvancePast(commits))
         {
-            cursor.State = CursorState.Paused;
+            return false;
         }
-        else if (cursor.Scanned.Sub == 0 && cursor.Scanned.Revision >= _next)
+
+        for (var i = commits.Count - 1; i >= 0; i--)
         {
-            cursor.State = CursorState.Live;
-            _live.Add(cursor);
-        }
-        else
-        {
-            cursor.State = CursorState.Lagging;
-            _lagging.Add(cursor);
-            if (!_isCatchingUp)
+            var isReserved = commits[i].Effects is [var first, ..] && ReservedKeys.Contains(first.Pair.Key);
+            if (!isReserved)
             {
-                _isCatchingUp = true;
-                _ = Background.Run(CatchUp);
+                _lastUserRevision = commits[i].Revision;
+                break;
             }
         }
+
+        return true;
     }
 
-    private void LeaveLive(CursorBuffer cursor)
-    {
-        cursor.Scanned = new EventPosition(FirstUnscanned(cursor));
-        _live.Remove(cursor);
-    }
+    protected override bool HasCapacity(Cursor cursor) => !((CursorBuffer)cursor).IsFull;
 
-    private async Task DispatchFeed(FeedFollower follower)
+    protected override void DeliverLive(Cursor cursor, MatchedCommit match)
     {
-        using var following = follower;
-        while (true)
+        // The subscriptions of one key range all have the same selection.
+        match.Item ??= StreamItem.Of(match.Revision, match.Select(cursor.Selection), match.TraceParent);
+        if (match.Item.Commit!.Events.Count == 0)
         {
-            await replica.Feed.WaitBeyond(follower.Next - 1, _stopping.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-
-            // The wait ends on the thread that applies the log.
-            await Task.Yield();
-            lock (Gate)
-            {
-                if (_cursors == 0 || _stopping.IsCancellationRequested)
-                {
-                    _isDispatching = false;
-                    return;
-                }
-
-                DispatchAvailable();
-                follower.Next = _next;
-            }
-        }
-    }
-
-    private void DispatchAvailable()
-    {
-        if (replica.Feed.Read(_next, CommitsPerRead) is not { } commits)
-        {
-            SkipToEnd();
             return;
         }
 
-        foreach (var commit in commits)
+        if (!HasCapacity(cursor))
         {
-            var isSmall = commit.IsListed && commit.SizeBytes <= HistoryPass.MaxBytes;
-            if (!isSmall || commit.Effects is not [var first, ..] || !ReservedKeys.Contains(first.Pair.Key))
-            {
-                _lastUserRevision = commit.Revision;
-            }
-
-            Advance(commit.Revision + 1, isSmall ? _live.Dispatch(commit) : _live.AffectedBy(commit));
+            Move(cursor, CursorState.Paused);
+        }
+        else if (match.Item.SizeBytes > Limits.Bytes)
+        {
+            // Passes divide the commit into parts.
+            Move(cursor, CursorState.Lagging);
+        }
+        else
+        {
+            ((CursorBuffer)cursor).Add(match.Item);
         }
     }
 
-    private void SkipToEnd()
+    protected override void DeliverHistory(Cursor cursor, PassPart part)
     {
-        _lastUserRevision = replica.Feed.LastRevision;
-        Advance(_lastUserRevision + 1, _live.All());
+        part.Items ??= ItemsOf(part);
+        ((CursorBuffer)cursor).AddPass(part.Items, part.End);
     }
 
-    /// <summary>Moves the live position. The cursors that have not received the commits in between stay at the old one.</summary>
-    private void Advance(long next, List<CursorBuffer>? skipped)
+    protected override void ReportCompacted(Cursor cursor, long compactedRevision)
     {
-        skipped?.ForEach(LeaveLive);
-        _next = next;
-        skipped?.ForEach(Schedule);
+        var gap = new StreamItem(cursor.Next, new ItemPosition(compactedRevision), Commit: null);
+        ((CursorBuffer)cursor).AddPass([gap], new EventPosition(compactedRevision));
     }
 
-    private async Task CatchUp()
+    private void StartReading()
     {
-        for (var turn = 0L; NextPass(fromEarliest: turn % 2 == 1) is { } pass; turn++)
-        {
-            if (!TryRun(pass))
-            {
-                await Task.Delay(RetryDelay, _stopping.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-            }
-
-            lock (Gate)
-            {
-                pass.Complete();
-                foreach (var cursor in pass.Cursors.Where(static cursor => cursor.State != CursorState.Closed))
-                {
-                    Schedule(cursor);
-                }
-            }
-
-            await Task.Yield();
-        }
+        Position = _feed.LastRevision;
+        _lastUserRevision = Position;
+        _reader = new FeedReader(_feed, Position + 1, this);
+        _reader.Start(OnCommits, exception => LogUndelivered(_logger, exception), TaskScheduler.Default);
     }
 
-    // Passes alternate between the cursor that has waited longest, so that none starves, and the earliest one, so that it reaches the
-    // others and shares their passes.
-    private HistoryPass? NextPass(bool fromEarliest)
+    private Task OnCommits(Commit[] commits)
     {
         lock (Gate)
         {
-            _lagging.RemoveAll(static cursor => cursor.State == CursorState.Closed);
-            if (_lagging.Count == 0 || _stopping.IsCancellationRequested)
+            foreach (var commit in commits)
             {
-                _isCatchingUp = false;
-                return null;
-            }
-
-            var first = fromEarliest ? _lagging.MinBy(static cursor => (cursor.Scanned.Revision, cursor.Scanned.Sub))! : _lagging[0];
-            var pass = new HistoryPass(first.Scanned);
-            _lagging.RemoveAll(pass.TryAdd);
-            return pass;
-        }
-    }
-
-    private bool TryRun(HistoryPass pass)
-    {
-        try
-        {
-            lock (_passGate)
-            {
-                if (!_stopping.IsCancellationRequested)
+                Dispatch(commit);
+                var isReserved = commit.Events is [var first, ..] && ReservedKeys.Contains(first.Kv.Key);
+                if (!isReserved)
                 {
-                    pass.Run(replica);
+                    _lastUserRevision = Position;
                 }
             }
 
-            return true;
+            _catchUp.StartIfNeeded(TaskScheduler.Default);
         }
-        catch (Exception exception)
+
+        return Task.CompletedTask;
+    }
+
+    private List<StreamItem> ItemsOf(PassPart part)
+    {
+        var items = new List<StreamItem>(part.Revisions);
+        foreach (var events in part.ByRevision())
         {
-            LogUnreadable(logger, exception);
-            return false;
+            var revision = events[0].Kv.ModRevision;
+            items.Add(StreamItem.Of(revision, events, FeedCommits.FindTraceParent(_feed, revision)));
         }
+
+        return items;
     }
 
     [LoggerMessage(1, LogLevel.Error, "Cannot read history for lagging stream subscriptions; retrying.")]
     private static partial void LogUnreadable(ILogger logger, Exception exception);
+
+    [LoggerMessage(2, LogLevel.Error, "Cannot dispatch commits to stream subscriptions; retrying.")]
+    private static partial void LogUndelivered(ILogger logger, Exception exception);
 }

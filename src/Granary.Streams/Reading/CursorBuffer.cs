@@ -3,8 +3,8 @@ using Granary.Storage.Replicas;
 
 namespace Granary.Streams.Reading;
 
-/// <summary>The items that have been found for a cursor and are not acknowledged yet. The fan-out's lock guards it.</summary>
-internal sealed class CursorBuffer(KeyRange keys, long from)
+/// <summary>A subscription's cursor, with the items that are not acknowledged yet. The fan-out's lock guards it.</summary>
+internal sealed class CursorBuffer(KeyRange keys, long from) : Cursor(keys, SelectionOf(keys), from)
 {
     // The buffer exceeds this by at most one live commit or one pass.
     private const int MaxBytes = 256 << 10;
@@ -17,13 +17,6 @@ internal sealed class CursorBuffer(KeyRange keys, long from)
 
     // The latest part of the revision that the scan is in. It is withheld until it is known whether another part follows.
     private StreamItem? _withheld;
-
-    public KeyRange Keys => keys;
-
-    public CursorState State { get; set; }
-
-    /// <summary>The position up to which history was scanned. It is not updated while the cursor is live.</summary>
-    public EventPosition Scanned { get; set; } = new(from);
 
     /// <summary>The position after the last acknowledged item, or the start.</summary>
     public ItemPosition Acknowledged { get; private set; } = new(from);
@@ -58,7 +51,7 @@ internal sealed class CursorBuffer(KeyRange keys, long from)
         _reader = null;
     }
 
-    /// <summary>Adds the items that a pass has found between <see cref="Scanned"/> and its end.</summary>
+    /// <summary>Adds the items that a pass has found between <see cref="Cursor.Position"/> and its end.</summary>
     public void AddPass(List<StreamItem> items, EventPosition end)
     {
         if (_withheld is { } part)
@@ -66,7 +59,7 @@ internal sealed class CursorBuffer(KeyRange keys, long from)
             if (items.Count > 0 && items[0].Revision == part.Revision)
             {
                 _withheld = null;
-                Add(part with { Next = new ItemPosition(part.Revision, Scanned.Sub), Commit = part.Commit! with { HasMore = true } });
+                Add(part with { Next = new ItemPosition(part.Revision, Position.Sub), Commit = part.Commit! with { HasMore = true } });
             }
             else if (end.Revision > part.Revision)
             {
@@ -86,7 +79,8 @@ internal sealed class CursorBuffer(KeyRange keys, long from)
                 Add(item);
             }
         }
-
-        Scanned = end;
     }
+
+    private static EventSelection SelectionOf(KeyRange keys) =>
+        new() { HasPrevKv = true, MaySplitRevision = true, OmitsReservedKeys = ReservedKeys.AreHiddenFrom(keys) };
 }

@@ -2,14 +2,18 @@ namespace Granary.Streams.Reading;
 
 internal enum CursorState
 {
-    /// <summary>The cursor waits for a pass over history, or is in one.</summary>
-    Lagging,
+    /// <summary>The cursor has not been added to a fan-out yet.</summary>
+    New,
 
-    /// <summary>The cursor receives commits from the feed.</summary>
+    /// <summary>The cursor is in the live group, and receives each commit as it is dispatched.</summary>
     Live,
 
-    /// <summary>The cursor's buffer is full. Nothing is read for it until its reader acknowledges a batch.</summary>
+    /// <summary>The cursor waits for a catch-up pass, or is in one.</summary>
+    Lagging,
+
+    /// <summary>The cursor's buffer has no capacity. Nothing is read for it until it is resumed.</summary>
     Paused,
 
+    /// <summary>The cursor was removed. Any work in progress for it is discarded.</summary>
     Closed,
 }

@@ -20,6 +20,6 @@ internal static class ReservedKeys
 
     public static bool Contains(ByteString key) => key.Span.StartsWith(RootBytes.Span);
 
-    /// <summary>Whether a stream omits a key in its range. Delivering a checkpoint would cause another checkpoint, without end.</summary>
-    public static bool IsHidden(ByteString key, KeyRange stream) => Contains(key) && stream != AllSubscriptions;
+    /// <summary>Whether a stream omits these keys. Delivering a checkpoint would cause another checkpoint, without end.</summary>
+    public static bool AreHiddenFrom(KeyRange stream) => stream != AllSubscriptions;
 }

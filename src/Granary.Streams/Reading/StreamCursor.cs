@@ -9,7 +9,7 @@ internal sealed class StreamCursor(CommitFanOut fanOut, CursorBuffer buffer) : I
         {
             lock (fanOut.Gate)
             {
-                return new CursorProgress(buffer.Acknowledged.Revision, buffer.FirstRevision ?? fanOut.FirstUnscanned(buffer));
+                return new CursorProgress(buffer.Acknowledged.Revision, buffer.FirstRevision ?? fanOut.FirstUndelivered(buffer));
             }
         }
     }

@@ -9,18 +9,13 @@ namespace Granary.Streams.Reading;
 [GenerateSerializer, Immutable, Alias("Granary.StreamItem")]
 internal sealed record StreamItem([property: Id(0)] long Revision, [property: Id(1)] ItemPosition Next, [property: Id(2)] Commit? Commit)
 {
-    // The memory of an event's messages, excluding keys and values.
-    private const int EventOverheadBytes = 256;
-
     /// <summary>Roughly the memory that the events take.</summary>
     [Id(3)]
-    public int SizeBytes { get; init; } = EventOverheadBytes;
+    public int SizeBytes { get; init; } = EventSize.OfEnvelope;
 
     public static StreamItem Of(long revision, List<Event> events, string? traceParent) =>
         new(revision, new ItemPosition(revision + 1), new Commit(revision, events.ToArray(), traceParent))
         {
-            SizeBytes = events.Sum(SizeOf),
+            SizeBytes = (int)Math.Min(int.MaxValue, events.Sum(static change => (long)EventSize.WithEnvelope(change))),
         };
-
-    public static int SizeOf(Event change) => EventOverheadBytes + change.CalculateSize();
 }

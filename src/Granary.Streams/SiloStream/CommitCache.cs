@@ -74,7 +74,7 @@ internal sealed class CommitCache(Replica replica) : IQueueAdapterCache, IQueueC
         public bool MoveNext()
         {
             var next = _follower.Next;
-            var commits = CommitReader.Read(_cache._replica, next, _isFirst ? 1 : int.MaxValue);
+            var commits = SiloCommits.Read(_cache._replica, next, _isFirst ? 1 : int.MaxValue);
             if (commits is null)
             {
                 var state = _cache._replica.State;

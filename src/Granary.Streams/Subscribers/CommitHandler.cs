@@ -16,6 +16,9 @@ internal sealed class CommitHandler
 
     public CommitHandler(IAsyncBatchObserver<Commit> observer) => _batch = observer ?? throw new ArgumentNullException(nameof(observer));
 
+    /// <summary>The observer, if it takes batches.</summary>
+    public IAsyncBatchObserver<Commit>? BatchObserver => _batch;
+
     /// <summary>Passes the first item to the observer, or all commits before the next gap to a batch observer.</summary>
     /// <returns>The position after the items that were passed.</returns>
     public async ValueTask<ItemPosition> Handle(ArraySegment<StreamItem> items)

@@ -5,7 +5,7 @@ using Orleans.Streams;
 
 namespace Granary.Streams.Subscribers;
 
-/// <summary>The read-only stream of a key or a prefix. Like Orleans' own streams, it can be passed to other grains.</summary>
+/// <summary>The read-only stream of a key, a prefix or the watched keys. Like any stream, it can be passed to other grains.</summary>
 [GenerateSerializer, Immutable, Alias("Granary.KeyStream"), SerializationCallbacks(typeof(OnDeserializedCallbacks))]
 internal sealed class KeyStream : IAsyncStream<Commit>, IOnDeserialized
 {
@@ -30,7 +30,7 @@ internal sealed class KeyStream : IAsyncStream<Commit>, IOnDeserialized
         _ => throw new ArgumentException($"{token.GetType()} is a token of another provider. Use a RevisionToken.", nameof(token)),
     };
 
-    public ISubscriber CurrentSubscriber() => _provider?.CurrentSubscriber()
+    public ISubscriber CurrentSubscriber() => _provider?.CurrentSubscriber(StreamId)
         ?? throw new InvalidOperationException("This client has no Granary stream provider. Call AddGranaryStreams() on its builder.");
 
     public Task<StreamSubscriptionHandle<Commit>> SubscribeAsync(IAsyncObserver<Commit> observer) => SubscribeAsync(observer, null);

@@ -6,7 +6,7 @@ using Orleans.Streams;
 
 namespace Granary.Streams.Subscribers;
 
-/// <summary>Provides the streams of keys and prefixes.</summary>
+/// <summary>Provides the streams of keys and prefixes, and on a silo the stream of its watched keys.</summary>
 internal sealed class KeyStreamProvider(IServiceProvider services) : IStreamProvider
 {
     public string Name => CommitStream.ProviderName;
@@ -15,14 +15,28 @@ internal sealed class KeyStreamProvider(IServiceProvider services) : IStreamProv
 
     public static ArgumentException NotOfType<T>() => new($"The stream's items are not of type {typeof(T)}. Use {typeof(Commit)}.");
 
-    public IAsyncStream<T> GetStream<T>(StreamId streamId) => CommitStream.IsKeyStream(streamId)
-        ? new KeyStream(this, streamId) as IAsyncStream<T> ?? throw NotOfType<T>()
-        : throw new ArgumentException($"There is no stream {streamId}. Use CommitStream.OfKey or CommitStream.OfPrefix.", nameof(streamId));
+    public bool Provides(StreamId stream) => CommitStream.IsKeyStream(stream) || FindWatchSubscriber(stream) is not null;
+
+    public IAsyncStream<T> GetStream<T>(StreamId streamId)
+    {
+        if (!Provides(streamId))
+        {
+            throw new ArgumentException(
+                $"There is no stream {streamId}. Use CommitStream.OfKey or CommitStream.OfPrefix.", nameof(streamId));
+        }
+
+        return new KeyStream(this, streamId) as IAsyncStream<T> ?? throw NotOfType<T>();
+    }
 
     /// <summary>Returns the calling grain, or the client if the caller is not a grain.</summary>
     /// <exception cref="InvalidOperationException">The caller is a grain, and its silo has no durable subscriptions.</exception>
-    public ISubscriber CurrentSubscriber()
+    public ISubscriber CurrentSubscriber(StreamId stream)
     {
+        if (FindWatchSubscriber(stream) is { } hub)
+        {
+            return hub;
+        }
+
         var context = services.GetRequiredService<IGrainContextAccessor>().GrainContext;
         if (context.GrainId.IsClient() || context.GrainId.IsSystemTarget())
         {
@@ -35,4 +49,7 @@ internal sealed class KeyStreamProvider(IServiceProvider services) : IStreamProv
                 $"A grain's subscriptions are stored under {ReservedKeys.Subscriptions}, where etcd clients see them. "
                 + "To allow that, call AddGranaryDurableSubscriptions() on the silo builder.");
     }
+
+    private WatchSubscriber? FindWatchSubscriber(StreamId stream) =>
+        CommitStream.IsOfWatches(stream) ? services.GetService<WatchSubscriber>() : null;
 }

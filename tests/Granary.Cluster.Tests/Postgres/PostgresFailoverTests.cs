@@ -157,9 +157,7 @@ public sealed class PostgresFailoverTests : PostgresTest
             Assert.Equal(revision, watch.ResponseStream.Current.Events.Single().Kv.ModRevision);
         }
 
-        // Commits that the stream misses are read from history later, with a warning each time. That happens occasionally on a busy
-        // machine.
-        Assert.InRange(survivor.Log.Split("The commit stream").Length - 1, 0, 5);
+        Assert.DoesNotContain("The commit stream", survivor.Log, StringComparison.Ordinal);
     }
 
     [Fact]

@@ -26,6 +26,10 @@ internal sealed record ReadPassAction;
 
 internal sealed record EndPassAction;
 
-internal sealed record StandStillAction;
+internal sealed record FailPassAction;
+
+internal sealed record SkipAction(int Count);
+
+internal sealed record FeedOverflowAction;
 
 internal sealed record ProgressAction(int Stream, bool Asked);

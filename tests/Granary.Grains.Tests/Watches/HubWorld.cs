@@ -2,6 +2,7 @@ using Google.Protobuf;
 using Granary.Grains.Watches;
 using Granary.Protos;
 using Granary.Storage.Replicas;
+using Granary.Streams.Reading;
 using Granary.Streams.SiloStream;
 
 namespace Granary.Grains.Tests.Watches;
@@ -26,6 +27,8 @@ internal sealed class HubWorld : IDisposable
         _compaction = new PhysicalCompaction(_store.Replica, 2);
         PublishPosition();
     }
+
+    public long Position => _hub.Position;
 
     public int PinningCount => _hub.Pins.Count;
 
@@ -70,7 +73,7 @@ internal sealed class HubWorld : IDisposable
 
                 break;
             case BeginPassAction when _pass is null:
-                (_pass, _isRead) = (_hub.NextPass(), false);
+                (_pass, _isRead) = (_hub.FanOut.NextPass(), false);
                 break;
             case ReadPassAction when _pass is not null && !_isRead:
                 _pass.Run(_store.Replica);
@@ -78,12 +81,19 @@ internal sealed class HubWorld : IDisposable
                 break;
             case EndPassAction when _pass is not null:
                 Do(new ReadPassAction());
-                _hub.Complete(_pass);
+                _hub.FanOut.Complete(_pass);
                 _pass = null;
                 PublishPosition();
                 break;
-            case StandStillAction when _hub.Position < _store.Replica.State.Revision:
-                _hub.AdvanceWithoutStream(_store.Replica.State.Revision);
+            case FailPassAction when _pass is not null:
+                _hub.FanOut.Abandon(_pass);
+                _pass = null;
+                break;
+            case SkipAction skip:
+                Skip(skip.Count);
+                break;
+            case FeedOverflowAction when _hub.Position < _store.Replica.State.Revision:
+                _hub.Deliver(FeedCommits.Unlisted(_store.Replica.State.Revision));
                 PublishPosition();
                 break;
             case ProgressAction { Asked: true } progress:
@@ -120,10 +130,10 @@ internal sealed class HubWorld : IDisposable
                 Assert.False(_clients[stream].SendBuffer.CheckProgress());
             }
 
-            while (_hub.NextPass() is { } pass)
+            while (_hub.FanOut.NextPass() is { } pass)
             {
                 pass.Run(_store.Replica);
-                _hub.Complete(pass);
+                _hub.FanOut.Complete(pass);
                 PublishPosition();
                 idle = 0;
             }
@@ -168,7 +178,7 @@ internal sealed class HubWorld : IDisposable
         _cursor = Math.Clamp(_cursor + skip, 2, _store.Replica.State.Revision + 1);
         while (count > 0)
         {
-            if (CommitReader.Read(_store.Replica, _cursor, count) is not { } commits)
+            if (SiloCommits.Read(_store.Replica, _cursor, count) is not { } commits)
             {
                 // After a compaction, the stream resumes at the oldest available revision.
                 _cursor = _store.Replica.State.CompactedRevision;
@@ -187,6 +197,15 @@ internal sealed class HubWorld : IDisposable
                 count--;
             }
 
+            PublishPosition();
+        }
+    }
+
+    private void Skip(int count)
+    {
+        if (_store.Replica.Feed.Read(_cursor, count) is [_, ..] commits && _hub.TrySkip(commits))
+        {
+            _cursor += commits.Count;
             PublishPosition();
         }
     }

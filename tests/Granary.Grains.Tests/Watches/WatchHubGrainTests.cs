@@ -3,6 +3,7 @@ using Granary.Grains.Tests.Cluster;
 using Granary.Grains.Watches;
 using Granary.Mvcc.Auth;
 using Granary.Protos;
+using Granary.Storage.Replicas;
 using Granary.TestSupport;
 using Microsoft.Extensions.DependencyInjection;
 
@@ -22,20 +23,28 @@ public sealed class WatchHubGrainTests
         await client.Create(new WatchCreateRequest { Key = ByteString.CopyFromUtf8("watched") });
         Assert.True((await client.Read()).Created);
 
-        // If the stream is slow to start, the hub reads the commit from history and counts a gap. That does not pass for stream delivery.
-        await Eventually.Holds(
-            "an event arrives through the commit stream",
-            async () =>
-            {
-                var gapsBefore = gaps.Value;
-                await silos.Put("other", Stop);
-                var put = await silos.Put("watched", Stop);
-                var delivered = Assert.Single((await client.Read()).Events).Kv;
-                Assert.Equal(("watched", put.Header.Revision), (delivered.Key.ToStringUtf8(), delivered.ModRevision));
-                return gaps.Value == gapsBefore;
-            },
-            TwoSilos.Timeout,
-            Stop);
+        await silos.Put("other", Stop);
+        var put = await silos.Put("watched", Stop);
+
+        var delivered = Assert.Single((await client.Read()).Events).Kv;
+        Assert.Equal(("watched", put.Header.Revision), (delivered.Key.ToStringUtf8(), delivered.ModRevision));
+        Assert.Equal(0, gaps.Value);
+    }
+
+    [Fact]
+    public async Task Commits_that_match_no_watcher_cause_no_lag_and_delay_no_compaction()
+    {
+        await using var silos = await TwoSilos.Start();
+        var client = new Client(silos, capacityBytes: 1 << 20);
+        await client.Create(new WatchCreateRequest { Key = ByteString.CopyFromUtf8("watched") });
+        var streams = silos.Follower.GetRequiredService<WatchStreams>();
+        var pin = silos.Follower.GetRequiredService<Replica>().Pin;
+        for (var i = 0; i < 3; i++)
+        {
+            var revision = (await silos.Put("other", Stop)).Header.Revision;
+            await TwoSilos.WaitUntil("the hub has passed the commit", () => streams.DeliveredRevision == revision);
+            Assert.True(pin.TryRemove(revision));
+        }
     }
 
     [Fact]

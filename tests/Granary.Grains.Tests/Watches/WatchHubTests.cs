@@ -39,12 +39,14 @@ public sealed class WatchHubTests
         (3, Gen.Const((object)new BeginPassAction())),
         (3, Gen.Const((object)new ReadPassAction())),
         (3, Gen.Const((object)new EndPassAction())),
-        (1, Gen.Const((object)new StandStillAction())),
+        (1, Gen.Const((object)new FailPassAction())),
+        (4, Gen.Int[1, 3].Select(count => (object)new SkipAction(count))),
+        (1, Gen.Const((object)new FeedOverflowAction())),
         (2, Gen.Select(Gen.Int[1, 2], Gen.Bool, (stream, asked) => (object)new ProgressAction(stream, asked))));
 
     [Fact]
     public void Every_watcher_receives_the_filtered_history_from_its_start_revision_and_progress_never_overtakes_it() =>
-        Gen.Select(Action.Array[1, 80], Gen.Int[1, 6], Gen.Int[1, 6]).Seeded().Sample(
+        Gen.Select(Action.Array[1, 90], Gen.Int[1, 6], Gen.Int[1, 6]).Seeded().Sample(
             (actions, listedDeletions, changesPerPass) =>
             {
                 using var world = new HubWorld(listedDeletions, changesPerPass);
@@ -57,6 +59,27 @@ public sealed class WatchHubTests
                 world.MustHaveToldAll();
             },
             iter: 6000, threads: 2, print: sample => $"{sample.Item2} {sample.Item3}\n{string.Join('\n', sample.Item1)}");
+
+    [Fact]
+    public void A_commit_is_skipped_unless_a_watcher_or_a_progress_request_needs_it()
+    {
+        using var world = new HubWorld();
+        world.Do(new CreateAction(2, new WatchCreateRequest { Key = Bytes("a"), RangeEnd = Bytes("c") }));
+        world.Do(new WriteAction(new PutRequest { Key = Bytes("c") }));
+        world.Do(new SkipAction(1));
+        Assert.Equal(2, world.Position);
+
+        world.Do(new WriteAction(new PutRequest { Key = Bytes("b") }));
+        world.Do(new SkipAction(1));
+        Assert.Equal(2, world.Position);
+        world.Do(new DeliverAction(1, 0));
+
+        world.Do(new WriteAction(new PutRequest { Key = Bytes("c") }));
+        world.Do(new ProgressAction(2, Asked: true));
+        world.Do(new SkipAction(1));
+        world.Settle();
+        Assert.Equal(4, Assert.Single(world.Received(2), static response => response.WatchId == -1).Header.Revision);
+    }
 
     [Fact]
     public void A_pass_reads_no_more_for_one_watcher_when_others_of_its_key_are_ahead()
@@ -81,7 +104,7 @@ public sealed class WatchHubTests
 
     [Fact]
     public void Watchers_that_compete_for_a_small_budget_miss_nothing_and_release_all_of_it() =>
-        Gen.Select(Action.Array[1, 80], Gen.Int[0, 2000], Gen.Int[0, 400]).Seeded().Sample(
+        Gen.Select(Action.Array[1, 90], Gen.Int[0, 2000], Gen.Int[0, 400]).Seeded().Sample(
             (actions, maxBytes, allowanceBytes) =>
             {
                 var budget = new WatchBudget(maxBytes, allowanceBytes);

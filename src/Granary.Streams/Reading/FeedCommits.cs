@@ -1,0 +1,70 @@
+using System.Diagnostics;
+using Google.Protobuf;
+using Granary.Mvcc.Keys;
+using Granary.Protos;
+using Granary.Storage.Replicas;
+
+namespace Granary.Streams.Reading;
+
+/// <summary>Reads a replica's feed as <see cref="Commit"/> items.</summary>
+internal static class FeedCommits
+{
+    /// <summary>The size of a batch, which bounds a subscriber's turn.</summary>
+    public const int MaxPerRead = 128;
+
+    // An array, for which the native server has a codec.
+    private static readonly CommitRange[] Everything = [new(KeyRange.All.Start, KeyRange.All.End)];
+
+    public static IReadOnlyList<CommitRange> AllKeys => Everything;
+
+    /// <summary>Reads commits from a revision on. Returns null if the feed has dropped that revision.</summary>
+    public static Commit[]? Read(CommitFeed feed, long from, int max = MaxPerRead) => feed.Read(from, max)?.Select(ToCommit).ToArray();
+
+    /// <summary>Returns a commit whose events are only in history, and which may have changed any key.</summary>
+    public static Commit Unlisted(long revision) => new(revision, [], TraceParent: null, AllKeys);
+
+    /// <summary>Returns a revision's trace context. It is not stored, so only a commit that is still in the feed has one.</summary>
+    public static string? FindTraceParent(CommitFeed feed, long revision) =>
+        feed.Read(revision, 1) is [var commit] ? TraceParent(commit.Span) : null;
+
+    private static Commit ToCommit(AppliedCommit applied)
+    {
+        var trace = TraceParent(applied.Span);
+        if (!applied.IsListed)
+        {
+            return new Commit(applied.Revision, [], trace, ChangedRanges(applied));
+        }
+
+        var events = new Event[applied.Effects.Count];
+        for (var sub = 0; sub < events.Length; sub++)
+        {
+            events[sub] = applied.EventAt(sub);
+        }
+
+        return new Commit(applied.Revision, events, trace);
+    }
+
+    private static CommitRange[] ChangedRanges(AppliedCommit applied)
+    {
+        var ranges = new CommitRange[applied.Effects.Count];
+        for (var i = 0; i < ranges.Length; i++)
+        {
+            var effect = applied.Effects[i];
+            var keys = effect.Bulk?.Within ?? new KeyRange(effect.Pair.Key, ByteString.Empty);
+            ranges[i] = new CommitRange(keys.Start, keys.End);
+        }
+
+        return ranges;
+    }
+
+    private static string? TraceParent(ActivityContext span)
+    {
+        if (span == default)
+        {
+            return null;
+        }
+
+        var flags = span.TraceFlags.HasFlag(ActivityTraceFlags.Recorded) ? "01" : "00";
+        return $"00-{span.TraceId}-{span.SpanId}-{flags}";
+    }
+}

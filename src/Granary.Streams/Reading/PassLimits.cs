@@ -1,0 +1,8 @@
+namespace Granary.Streams.Reading;
+
+/// <summary>The bounds of a <see cref="CatchUpPass"/>.</summary>
+/// <param name="Cursors">The cursors that share the pass.</param>
+/// <param name="Changes">The changes that are scanned, of any key.</param>
+/// <param name="Bytes">The memory of the events that are read.</param>
+/// <param name="Revisions">The revisions that have events for one cursor. The default is etcd's limit for a watch response.</param>
+internal sealed record PassLimits(int Cursors, int Changes, int Bytes = 1 << 20, int Revisions = 1000);

@@ -1,0 +1,54 @@
+using System.Collections.Concurrent;
+using Granary.Storage.Replicas;
+using Granary.Streams.Reading;
+using Orleans.Runtime;
+using Orleans.Streams;
+
+namespace Granary.Streams.Subscribers;
+
+/// <summary>The subscription of a silo's watch hub to <see cref="CommitStream.WatchesOf"/>.</summary>
+/// <remarks>
+/// Watchers end with the hub's activation, so nothing is stored. The hub is reentrant and on this silo, so each batch is a turn on its
+/// scheduler instead of a grain call. The hub is also the stream's filter: commits that match no watcher cost it no turn.
+/// </remarks>
+internal sealed class WatchSubscriber(Replica replica) : ISubscriber
+{
+    private readonly ConcurrentDictionary<Guid, FeedReader> _readers = new();
+
+    public string Name => "the watch hub";
+
+    public Task<Guid> Subscribe(StreamId stream, CommitHandler handler, long? from)
+    {
+        var hub = handler.BatchObserver;
+        if (hub is not ICommitFilter filter)
+        {
+            throw new InvalidOperationException($"Only {Name} subscribes to {stream}. For all keys, use CommitStream.OfPrefix(\"\").");
+        }
+
+        var id = Guid.NewGuid();
+        var reader = new FeedReader(replica.Feed, from ?? replica.State.Revision + 1, filter);
+        _readers[id] = reader;
+        reader.Start(
+            commits => hub.OnNextAsync(Array.ConvertAll(commits, WithToken)),
+            exception => hub.OnErrorAsync(exception).Ignore(),
+            TaskScheduler.Current);
+        return Task.FromResult(id);
+    }
+
+    public Task<bool> Resume(StreamId stream, Guid id, CommitHandler handler, long? from) => Task.FromResult(false);
+
+    public Task Unsubscribe(StreamId stream, Guid id)
+    {
+        if (_readers.TryRemove(id, out var reader))
+        {
+            reader.Dispose();
+        }
+
+        return Task.CompletedTask;
+    }
+
+    // Only the hub has its handle, so that no other caller can end its subscription.
+    public Task<IEnumerable<Guid>> List(StreamId stream) => Task.FromResult<IEnumerable<Guid>>([]);
+
+    private static SequentialItem<Commit> WithToken(Commit commit) => new(commit, new RevisionToken(commit.Revision));
+}
