@@ -17,7 +17,7 @@ public sealed class MemberLoads(
     {
         var (samples, isEstimate) = requests.Read();
 
-        // A call would activate the hub, which then consumes every commit.
+        // A call would activate the hub, which then checks every commit.
         var watchers = watchedPrefix is null || streams.Count == 0 ? [] : await grains.GetGrain<IWatchHubGrain>(silo.SiloAddress.ToParsableString()).Sample(watchedPrefix);
         return new MemberLoad(samples, isEstimate, watchers, options.QuotaBytes);
     }

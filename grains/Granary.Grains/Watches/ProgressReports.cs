@@ -60,7 +60,8 @@ internal sealed class ProgressReports(IReadOnlyDictionary<long, WatchStream> str
 
         if (progress.OfStream)
         {
-            if (stream.Watchers.Count > 0 && stream.Behind == 0 && stream.Watchers.Values.All(watcher => watcher.StartRevision <= position))
+            var areAllLive = stream.Watchers.Count > 0 && stream.Behind == 0;
+            if (areAllLive && stream.Watchers.Values.All(watcher => watcher.StartRevision <= position))
             {
                 stream.Reply(new WatchResponse { WatchId = WatchStream.NoWatcher }, position);
             }

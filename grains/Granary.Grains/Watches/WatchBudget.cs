@@ -165,7 +165,9 @@ public sealed class WatchBudget(long maxBytes, int allowanceBytes = 32 << 10)
         _bytes += charge.OwnBytes;
         foreach (var (keyValue, bytes) in charge.Shared)
         {
-            if (CollectionsMarshal.GetValueRefOrAddDefault(_holders, keyValue, out _)++ == 0)
+            ref var holders = ref CollectionsMarshal.GetValueRefOrAddDefault(_holders, keyValue, out _);
+            holders++;
+            if (holders == 1)
             {
                 _bytes += bytes;
             }

@@ -18,9 +18,16 @@ internal sealed class WatchCharge
         {
             foreach (var keyValue in (ReadOnlySpan<KeyValue?>)[@event.Kv, @event.PrevKv])
             {
-                if (keyValue is not null && keyValue.Key.Length + keyValue.Value.Length is >= MinSharedBytes and var bytes)
+                if (keyValue is null)
                 {
-                    (_shared ??= []).Add((keyValue, bytes));
+                    continue;
+                }
+
+                var bytes = keyValue.Key.Length + keyValue.Value.Length;
+                if (bytes >= MinSharedBytes)
+                {
+                    _shared ??= [];
+                    _shared.Add((keyValue, bytes));
                     OwnBytes -= bytes;
                 }
             }

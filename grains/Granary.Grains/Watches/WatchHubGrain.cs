@@ -182,7 +182,8 @@ internal sealed partial class WatchHubGrain(
     private Task Check(CancellationToken cancellationToken)
     {
         CheckLeader();
-        if (streams.CheckBudget() is > 0 and var evicted)
+        var evicted = streams.CheckBudget();
+        if (evicted > 0)
         {
             Log.Evicted(logger, evicted);
         }

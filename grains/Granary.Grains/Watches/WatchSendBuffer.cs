@@ -180,10 +180,13 @@ public sealed class WatchSendBuffer(int capacityBytes, bool requiresLeader, Watc
                 throw _failure;
             }
 
-            (hasSpaceAgain, _mustResume, _checksSinceRead) = (_mustResume, false, 0);
+            hasSpaceAgain = _mustResume;
+            _mustResume = false;
+            _checksSinceRead = 0;
             if (!_waiting.TryDequeue(out var next))
             {
-                (response, hasMore) = (default, false);
+                response = default;
+                hasMore = false;
                 return false;
             }
 
@@ -199,7 +202,8 @@ public sealed class WatchSendBuffer(int capacityBytes, bool requiresLeader, Watc
             hasMore = _waiting.Count > 0;
             if (_hasRejected && _bytes <= capacityBytes / 2)
             {
-                (hasSpaceAgain, _hasRejected) = (true, false);
+                hasSpaceAgain = true;
+                _hasRejected = false;
             }
 
             return true;
@@ -258,7 +262,8 @@ public sealed class WatchSendBuffer(int capacityBytes, bool requiresLeader, Watc
         {
             if (_grantedBytes > 0 && ++_checksSinceGrant >= ChecksUntilStalled)
             {
-                (unusedBytes, _grantedBytes) = (_grantedBytes, 0);
+                unusedBytes = _grantedBytes;
+                _grantedBytes = 0;
             }
 
             isStalled = _charges > 0 && ++_checksSinceRead >= ChecksUntilStalled;
@@ -290,7 +295,10 @@ public sealed class WatchSendBuffer(int capacityBytes, bool requiresLeader, Watc
         {
             charges = [.. _waiting.Select(static entry => entry.Charge).Append(_taken).OfType<WatchCharge>()];
             grantedBytes = _grantedBytes;
-            (_isClosed, _taken, _charges, _grantedBytes) = (true, null, 0, 0);
+            _isClosed = true;
+            _taken = null;
+            _charges = 0;
+            _grantedBytes = 0;
             _waiting.Clear();
         }
 
@@ -308,7 +316,10 @@ public sealed class WatchSendBuffer(int capacityBytes, bool requiresLeader, Watc
                 return false;
             }
 
-            (_grantedBytes, _checksSinceGrant, _awaitsGrant, _mustResume) = (bytes, 0, false, true);
+            _grantedBytes = bytes;
+            _checksSinceGrant = 0;
+            _awaitsGrant = false;
+            _mustResume = true;
             WakeTaker();
             return true;
         }
@@ -365,17 +376,22 @@ public sealed class WatchSendBuffer(int capacityBytes, bool requiresLeader, Watc
         WatchCharge? taken;
         lock (_gate)
         {
-            (taken, _taken) = (_taken, null);
-            if (taken is not null && --_charges == 0 && _awaitsRelease)
+            taken = _taken;
+            _taken = null;
+            if (taken is null)
             {
-                (_awaitsRelease, _mustResume) = (false, true);
+                return;
+            }
+
+            _charges--;
+            if (_charges == 0 && _awaitsRelease)
+            {
+                _awaitsRelease = false;
+                _mustResume = true;
             }
         }
 
-        if (taken is not null)
-        {
-            budget.Release(taken);
-        }
+        budget.Release(taken);
     }
 
     private void Enqueue(in OutgoingResponse response, WatchCharge? charge = null)

@@ -74,7 +74,11 @@ internal sealed class GrainDelivery(Subscription subscription, StreamCursor curs
             _subscriber ??= services.Grains.GetGrain<IDeliveryExtension>(subscription.Grain);
             var result = await _subscriber.Deliver(
                 subscription.Id, subscription.Stream, subscription.Epoch, services.Owner, batch, timeout.Token);
-            _timeouts = result.IsAcknowledged ? 0 : _timeouts;
+            if (result.IsAcknowledged)
+            {
+                _timeouts = 0;
+            }
+
             return result;
         }
         catch (OperationCanceledException) when (timeout.IsCancellationRequested && !cancellationToken.IsCancellationRequested)

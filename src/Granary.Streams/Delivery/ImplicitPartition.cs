@@ -85,7 +85,8 @@ internal sealed partial class ImplicitPartition : Partition
                 {
                     if (item.Commit is null)
                     {
-                        await RouteGap(gap = item, cancellationToken);
+                        gap = item;
+                        await RouteGap(gap, cancellationToken);
                         continue;
                     }
 

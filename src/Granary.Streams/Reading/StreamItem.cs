@@ -13,9 +13,10 @@ internal sealed record StreamItem([property: Id(0)] long Revision, [property: Id
     [Id(3)]
     public int SizeBytes { get; init; } = EventSize.OfEnvelope;
 
-    public static StreamItem Of(long revision, List<Event> events, string? traceParent) =>
-        new(revision, new ItemPosition(revision + 1), new Commit(revision, events.ToArray(), traceParent))
-        {
-            SizeBytes = (int)Math.Min(int.MaxValue, events.Sum(static change => (long)EventSize.WithEnvelope(change))),
-        };
+    public static StreamItem Of(long revision, List<Event> events, string? traceParent)
+    {
+        var commit = new Commit(revision, events.ToArray(), traceParent);
+        var bytes = events.Sum(static change => (long)EventSize.WithEnvelope(change));
+        return new StreamItem(revision, new ItemPosition(revision + 1), commit) { SizeBytes = (int)Math.Min(bytes, int.MaxValue) };
+    }
 }

@@ -38,7 +38,9 @@ internal sealed class ClientSubscription(
             {
                 batch ??= await reader.Read(stream, from, cancellationToken);
                 await Consumer.Consume(batch, cancellationToken);
-                (from, batch, attempts) = (batch.Next, null, 0);
+                from = batch.Next;
+                batch = null;
+                attempts = 0;
             }
             catch (Exception exception)
             {

@@ -30,13 +30,12 @@ internal sealed class CommitHandler
             return gap.Next;
         }
 
-        items = items[..(_single is null ? items.TakeWhile(static item => item.Commit is not null).Count() : 1)];
+        var count = _batch is null ? 1 : items.TakeWhile(static item => item.Commit is not null).Count();
+        items = items[..count];
         using var span = Source.HasListeners() ? StartSpan(items) : null;
         try
         {
-            await (_single is null
-                ? _batch!.OnNextAsync([.. items.Select(static item => new SequentialItem<Commit>(item.Commit!, TokenOf(item)))])
-                : _single.OnNextAsync(items[0].Commit!, TokenOf(items[0])));
+            await OnNext(items);
             return items[^1].Next;
         }
         catch (Exception exception) when (span is not null)
@@ -44,6 +43,17 @@ internal sealed class CommitHandler
             span.SetStatus(ActivityStatusCode.Error, exception.GetType().Name);
             throw;
         }
+    }
+
+    private Task OnNext(ArraySegment<StreamItem> items)
+    {
+        if (_single is not null)
+        {
+            return _single.OnNextAsync(items[0].Commit!, TokenOf(items[0]));
+        }
+
+        var commits = items.Select(static item => new SequentialItem<Commit>(item.Commit!, TokenOf(item))).ToList();
+        return _batch!.OnNextAsync(commits);
     }
 
     private static RevisionToken TokenOf(StreamItem item) => new(item.Revision);
@@ -60,7 +70,12 @@ internal sealed class CommitHandler
             }
         }
 
-        var span = links.Count > 0 ? Source.StartActivity("stream delivery", ActivityKind.Consumer, links[0].Context, links: links) : null;
+        if (links.Count == 0)
+        {
+            return null;
+        }
+
+        var span = Source.StartActivity("stream delivery", ActivityKind.Consumer, links[0].Context, links: links);
         return span?.SetTag("granary.revision", items[0].Revision);
     }
 }

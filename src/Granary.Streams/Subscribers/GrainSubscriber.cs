@@ -96,15 +96,18 @@ internal sealed class GrainSubscriber(
             var consumer = attachment.Consumer;
             if (epoch > attachment.Epoch)
             {
-                (attachment.Epoch, consumer.Position) = (epoch, default);
+                attachment.Epoch = epoch;
+                consumer.Position = default;
             }
 
-            if (attachment.OwnersSinceToken?.Add(owner) is true && attachment.ReplayEnd.IsBefore(batch.From))
+            var isNewOwner = attachment.OwnersSinceToken?.Add(owner) ?? false;
+            if (isNewOwner && attachment.ReplayEnd.IsBefore(batch.From))
             {
                 attachment.ReplayEnd = batch.From;
             }
 
-            if (consumer.Position.IsBefore(attachment.ReplayEnd) && consumer.Position.IsBefore(batch.From))
+            var isReplaying = consumer.Position.IsBefore(attachment.ReplayEnd);
+            if (isReplaying && consumer.Position.IsBefore(batch.From))
             {
                 return new DeliveryResult(IsAcknowledged: false, consumer.Position.Revision);
             }

@@ -28,7 +28,8 @@ internal sealed class StreamReaderGrain(CommitFanOut fanOut, IStreamStore store,
         if (_cursor is null || from != _next)
         {
             _cursor?.Dispose();
-            (_cursor, _next) = (fanOut.Open(CommitStream.KeysOf(stream), from.Revision), from);
+            _cursor = fanOut.Open(CommitStream.KeysOf(stream), from.Revision);
+            _next = from;
         }
 
         using var timeout = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, lifetime.ApplicationStopping);
@@ -41,9 +42,12 @@ internal sealed class StreamReaderGrain(CommitFanOut fanOut, IStreamStore store,
         }
         catch (OperationCanceledException) when (!cancellationToken.IsCancellationRequested)
         {
-            batch = store.HasLeader && !lifetime.ApplicationStopping.IsCancellationRequested
-                ? new StreamBatch(new ItemPosition(_cursor.Progress.Pending), [])
-                : throw new OrleansException("The gateway's member is stopping or has no leader. The client tries another gateway.");
+            if (!store.HasLeader || lifetime.ApplicationStopping.IsCancellationRequested)
+            {
+                throw new OrleansException("The gateway's member is stopping or has no leader. The client tries another gateway.");
+            }
+
+            batch = new StreamBatch(new ItemPosition(_cursor.Progress.Pending), []);
         }
 
         _next = batch.Next;

@@ -50,7 +50,9 @@ public sealed record AppliedCommit(long Revision, IReadOnlyList<Effect> Effects,
             return effect.Previous;
         }
 
-        return Effects[(_first ??= FirstChanges())[effect.Pair.Key]].Previous;
+        _first ??= FirstChanges();
+        var firstSub = _first[effect.Pair.Key];
+        return Effects[firstSub].Previous;
     }
 
     private Dictionary<ByteString, int> FirstChanges()
