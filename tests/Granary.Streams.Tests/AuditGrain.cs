@@ -24,13 +24,13 @@ internal sealed class AuditGrain([PersistentState("audit", "PubSubStore")] IPers
     public Task FollowKey(string key) =>
         this.GetStreamProvider(CommitStream.ProviderName).GetStream<Commit>(CommitStream.OfKey(key)).SubscribeAsync(this);
 
-    public Task<List<string>> Notes() => Task.FromResult(state.State.Notes);
+    public Task<List<string>> Entries() => Task.FromResult(state.State.Entries);
 
     public Task<List<string>> Errors() => Task.FromResult(state.State.Errors);
 
     public Task<int> Activations() => Task.FromResult(state.State.Activations);
 
-    public Task GoAway()
+    public Task Deactivate()
     {
         DeactivateOnIdle();
         return Task.CompletedTask;
@@ -41,7 +41,7 @@ internal sealed class AuditGrain([PersistentState("audit", "PubSubStore")] IPers
         // Delivery is at least once, so commits that were already recorded are skipped.
         if (item.Revision > state.State.LastRevision)
         {
-            state.State.Notes.AddRange(item.Events.Select(change => $"{item.Revision} {change.Kv.Key.ToStringUtf8()}"));
+            state.State.Entries.AddRange(item.Events.Select(change => $"{item.Revision} {change.Kv.Key.ToStringUtf8()}"));
             state.State.LastRevision = item.Revision;
             await state.WriteStateAsync();
         }

@@ -7,7 +7,7 @@ internal sealed class AuditState
     public long LastRevision { get; set; }
 
     [Id(1)]
-    public List<string> Notes { get; set; } = [];
+    public List<string> Entries { get; set; } = [];
 
     [Id(2)]
     public List<string> Errors { get; set; } = [];

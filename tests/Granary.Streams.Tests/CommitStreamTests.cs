@@ -55,14 +55,14 @@ public sealed class CommitStreamTests : IAsyncLifetime
             Put($"k{i}");
             if (i is 100 or 200)
             {
-                await Noted(audit, i);
-                await audit.GoAway();
+                await WaitForEntries(audit, i);
+                await audit.Deactivate();
             }
         }
 
-        await Noted(audit, 300);
-        Assert.Equal(Enumerable.Range(0, 300).Select(i => $"{i + 2} k{i}"), await audit.Notes());
-        Assert.True(await audit.Activations() >= 2, "it was never away");
+        await WaitForEntries(audit, 300);
+        Assert.Equal(Enumerable.Range(0, 300).Select(i => $"{i + 2} k{i}"), await audit.Entries());
+        Assert.True(await audit.Activations() >= 2, "the grain was never deactivated");
         Assert.Empty(await audit.Errors());
     }
 
@@ -80,11 +80,11 @@ public sealed class CommitStreamTests : IAsyncLifetime
         await early.Follow(2);
         await late.Follow(900);
         Put("last");
-        await Noted(early, 1001);
-        await Noted(late, 103);
-        Assert.Equal("2 k0", (await early.Notes())[0]);
-        Assert.Equal("900 k898", (await late.Notes())[0]);
-        Assert.Equal("1002 last", (await late.Notes())[^1]);
+        await WaitForEntries(early, 1001);
+        await WaitForEntries(late, 103);
+        Assert.Equal("2 k0", (await early.Entries())[0]);
+        Assert.Equal("900 k898", (await late.Entries())[0]);
+        Assert.Equal("1002 last", (await late.Entries())[^1]);
     }
 
     [Fact]
@@ -111,7 +111,7 @@ public sealed class CommitStreamTests : IAsyncLifetime
     }
 
     [Fact]
-    public void A_token_that_is_compacted_is_a_miss_and_the_one_of_the_compaction_is_not()
+    public void Only_a_token_before_the_compacted_revision_is_a_cache_miss()
     {
         for (var i = 0; i < 100; i++)
         {
@@ -129,7 +129,7 @@ public sealed class CommitStreamTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_grain_whose_token_is_compacted_is_told_of_the_miss_and_goes_on_with_what_comes()
+    public async Task A_grain_with_a_compacted_token_gets_an_error_and_then_live_commits()
     {
         for (var i = 0; i < 100; i++)
         {
@@ -138,26 +138,26 @@ public sealed class CommitStreamTests : IAsyncLifetime
 
         var another = Grains.GetGrain<IAuditGrain>("another");
         await another.Follow(2);
-        await Noted(another, 100);
+        await WaitForEntries(another, 100);
         _log.Apply(new CompactionRecord(50));
         var audit = Grains.GetGrain<IAuditGrain>("a");
         await audit.Follow(49);
         Put("k");
-        await Eventually.Holds("the miss was told", async () => (await audit.Errors()).Count > 0, Generous, Stop);
+        await Eventually.Holds("the cache miss is reported", async () => (await audit.Errors()).Count > 0, Generous, Stop);
         Assert.Contains(nameof(QueueCacheMissException), await audit.Errors());
         await Eventually.Holds(
-            "it goes on",
+            "delivery continues",
             async () =>
             {
                 Put("later");
-                return (await audit.Notes()).Exists(note => note.EndsWith("later", StringComparison.Ordinal));
+                return (await audit.Entries()).Exists(note => note.EndsWith("later", StringComparison.Ordinal));
             },
             Generous,
             Stop);
     }
 
     [Fact]
-    public async Task Without_a_token_a_subscription_begins_somewhere_in_the_present_and_has_all_from_there_on()
+    public async Task A_subscription_without_a_token_has_no_gap_after_its_first_commit()
     {
         Put("before");
         var received = new List<long>();
@@ -174,7 +174,7 @@ public sealed class CommitStreamTests : IAsyncLifetime
         });
 
         // Orleans decides when the agent picks up the subscription. Earlier puts may be missed, but no later one.
-        await Eventually.Holds("a hundred came", () => Task.FromResult(PutAndCount() >= 100), Generous, Stop);
+        await Eventually.Holds("a hundred commits have arrived", () => Task.FromResult(PutAndCount() >= 100), Generous, Stop);
         await subscription.UnsubscribeAsync();
         lock (received)
         {
@@ -192,8 +192,8 @@ public sealed class CommitStreamTests : IAsyncLifetime
         }
     }
 
-    private static Task Noted(IAuditGrain audit, int count) =>
-        Eventually.Holds($"{count} changes are noted", async () => (await audit.Notes()).Count >= count, Generous, Stop);
+    private static Task WaitForEntries(IAuditGrain audit, int count) =>
+        Eventually.Holds($"{count} changes are recorded", async () => (await audit.Entries()).Count >= count, Generous, Stop);
 
     private void Put(string key) => _log.Write(new PutRequest { Key = ByteString.CopyFromUtf8(key) }, Stop);
 }

@@ -11,7 +11,7 @@ public interface IAuditGrain : IGrainWithStringKey
     Task FollowKey(string key);
 
     /// <summary>The recorded changes, as "revision key".</summary>
-    Task<List<string>> Notes();
+    Task<List<string>> Entries();
 
     /// <summary>The type names of the errors that the stream reported.</summary>
     Task<List<string>> Errors();
@@ -19,5 +19,5 @@ public interface IAuditGrain : IGrainWithStringKey
     /// <summary>The number of activations, which shows that the grain was deactivated.</summary>
     Task<int> Activations();
 
-    Task GoAway();
+    Task Deactivate();
 }

@@ -8,13 +8,13 @@ namespace Granary.Grains.Tests.Watches;
 internal sealed class ExpectedEvents(ModelStore model)
 {
     /// <summary>Checks that the watcher received all matching events once and in order, and no premature progress notification.</summary>
-    /// <param name="told">All responses on the watcher's stream.</param>
+    /// <param name="responses">All responses on the watcher's stream.</param>
     /// <param name="id">The watch ID.</param>
     /// <param name="created">The create request, and the start revision.</param>
-    public void MustBeTold(List<WatchResponse> told, long id, (WatchCreateRequest Request, long Start) created)
+    public void AssertDelivered(List<WatchResponse> responses, long id, (WatchCreateRequest Request, long Start) created)
     {
         var (request, start) = created;
-        var received = Whole(told);
+        var received = Whole(responses);
         var own = received.Where(response => response.WatchId == id).ToList();
         Assert.True(own[0].Created, "the created reply comes first");
         var expected = Expected(request, start).GroupBy(entry => entry.Revision).ToList();
@@ -52,21 +52,21 @@ internal sealed class ExpectedEvents(ModelStore model)
             foreach (var revision in response.Events.GroupBy(change => change.Kv.ModRevision))
             {
                 Assert.True(revision.Key > progress, $"an event of revision {revision.Key} follows the progress {progress}");
-                PassOverWhatIsGone(revision.Key);
+                SkipCompacted(revision.Key);
                 Assert.True(next < expected.Count && expected[next].Key == revision.Key, $"revision {revision.Key} comes out of order, twice, or in pieces");
                 MustEqual([.. expected[next]], [.. revision], request);
                 next++;
             }
         }
 
-        PassOverWhatIsGone(long.MaxValue);
+        SkipCompacted(long.MaxValue);
         if (!isCanceled)
         {
-            Assert.True(next == expected.Count, $"watcher {id} was told of {next} of {expected.Count} revisions");
+            Assert.True(next == expected.Count, $"watcher {id} received {next} of {expected.Count} revisions");
         }
 
         // At the compacted revision only the last change of each key remains, so a filter may leave no event.
-        void PassOverWhatIsGone(long before)
+        void SkipCompacted(long before)
         {
             while (next < expected.Count && expected[next].Key < before && expected[next].Key <= model.CompactedRevision
                 && !expected[next].Any(IsLastOfItsKey))
@@ -77,7 +77,7 @@ internal sealed class ExpectedEvents(ModelStore model)
 
         void MustBeTrueProgress(long revision)
         {
-            PassOverWhatIsGone(revision + 1);
+            SkipCompacted(revision + 1);
             Assert.True(revision >= request.StartRevision, "progress below the start revision");
             Assert.True(next == expected.Count || expected[next].Key > revision, $"progress {revision} overtook revision {(next < expected.Count ? expected[next].Key : 0)}");
             progress = Math.Max(progress, revision);

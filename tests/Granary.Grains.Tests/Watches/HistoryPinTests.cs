@@ -11,7 +11,7 @@ public sealed class HistoryPinTests
     private readonly FakeTimeProvider _time = new();
 
     [Fact]
-    public void Who_is_owed_something_and_reads_nothing_holds_up_no_compaction_though_others_are_told_of_new_commits()
+    public void A_stalled_pinning_watcher_does_not_block_compaction()
     {
         var pin = new HistoryPin(_time);
         for (var position = 10L; position < 14; position++)
@@ -26,7 +26,7 @@ public sealed class HistoryPinTests
     }
 
     [Fact]
-    public void Who_gets_on_is_waited_for()
+    public void Compaction_waits_for_a_pinning_watcher_that_makes_progress()
     {
         var pin = new HistoryPin(_time);
         for (var step = 0; step < 20; step++)
@@ -41,7 +41,7 @@ public sealed class HistoryPinTests
     }
 
     [Fact]
-    public void What_is_not_delivered_is_waited_for_as_long_as_something_is()
+    public void Compaction_waits_for_undelivered_revisions_while_delivery_advances()
     {
         var pin = new HistoryPin(_time);
         for (var position = 1L; position < 8; position++)

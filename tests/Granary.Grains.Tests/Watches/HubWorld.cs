@@ -140,14 +140,14 @@ internal sealed class HubWorld : IDisposable
         }
     }
 
-    public void MustHaveToldAll()
+    public void AssertAllDelivered()
     {
         var expected = new ExpectedEvents(_store.Model);
         foreach (var client in _clients.Values)
         {
             foreach (var (id, created) in client.Created)
             {
-                expected.MustBeTold(client.Received, id, created);
+                expected.AssertDelivered(client.Received, id, created);
             }
         }
     }

@@ -56,7 +56,7 @@ public sealed class WatchHubTests
                 }
 
                 world.Settle();
-                world.MustHaveToldAll();
+                world.AssertAllDelivered();
             },
             iter: 6000, threads: 2, print: sample => $"{sample.Item2} {sample.Item3}\n{string.Join('\n', sample.Item1)}");
 
@@ -98,7 +98,7 @@ public sealed class WatchHubTests
         }
 
         world.Settle();
-        world.MustHaveToldAll();
+        world.AssertAllDelivered();
         Assert.Equal(2, world.Received(2).Max(static response => response.Events.Count));
     }
 
@@ -115,7 +115,7 @@ public sealed class WatchHubTests
                 }
 
                 world.Settle();
-                world.MustHaveToldAll();
+                world.AssertAllDelivered();
                 Assert.Equal((0, false), (budget.Bytes, budget.HasWaiters));
             },
             iter: Tier.Count(quick: 2000, full: 20_000),
@@ -125,7 +125,7 @@ public sealed class WatchHubTests
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public void Who_is_behind_only_since_a_deletion_was_large_is_told_all_of_it_though_it_is_compacted_at_once(bool isOfLease)
+    public void A_watcher_receives_a_whole_bulk_deletion_despite_an_immediate_compaction(bool isOfLease)
     {
         using var world = new HubWorld(listedDeletions: 10, changesPerPass: 8);
         world.Do(new WriteAction(new LeaseGrantRequest { ID = 7, TTL = 100 }));
@@ -152,7 +152,7 @@ public sealed class WatchHubTests
         world.Do(new ReclaimAction(1000));
         world.Settle();
         Assert.DoesNotContain(world.Received(1).Concat(world.Received(2)), response => response.Canceled);
-        world.MustHaveToldAll();
+        world.AssertAllDelivered();
         Assert.Equal(51, world.Received(1).Where(response => response.WatchId == 0).Sum(response => response.Events.Count));
         Assert.Contains(world.Received(1), response => response.Fragment);
         Assert.DoesNotContain(world.Received(2), response => response.Fragment);
@@ -162,7 +162,7 @@ public sealed class WatchHubTests
     }
 
     [Fact]
-    public void Who_is_owed_something_gets_it_though_others_leave_or_get_fragments_meanwhile()
+    public void History_stays_pinned_while_other_watchers_cancel_or_receive_fragments()
     {
         using var world = new HubWorld(listedDeletions: 10, changesPerPass: 8);
         for (var i = 0; i < 100; i++)
@@ -202,7 +202,7 @@ public sealed class WatchHubTests
     }
 
     [Fact]
-    public void Etcd_20221_nothing_below_its_start_revision_reaches_a_watcher_of_the_future_not_even_progress()
+    public void Etcd_20221_a_watcher_receives_no_event_or_progress_below_a_future_start_revision()
     {
         // One place decides: an event is offered only at or above Watcher.Next, progress only at or above StartRevision.
         using var world = new HubWorld();
@@ -220,11 +220,11 @@ public sealed class WatchHubTests
         Assert.Equal(5, received[0].Header.Revision);
         Assert.Equal(5, received[0].Events[0].Kv.ModRevision);
         Assert.All(received, response => Assert.True(response.Header.Revision >= 5));
-        world.MustHaveToldAll();
+        world.AssertAllDelivered();
     }
 
     [Fact]
-    public void Etcd_17529_a_thousand_watchers_of_one_stream_that_nobody_reads_lose_nothing()
+    public void Etcd_17529_a_thousand_watchers_of_a_stalled_stream_lose_no_event()
     {
         // A full send buffer rejects events. The watcher then reads them from history, so none is dropped.
         using var world = new HubWorld();
@@ -241,7 +241,7 @@ public sealed class WatchHubTests
 
         world.Settle();
         Assert.Equal(50_000, world.Received(1).Sum(response => response.Events.Count));
-        world.MustHaveToldAll();
+        world.AssertAllDelivered();
     }
 
     [Fact]
@@ -261,11 +261,11 @@ public sealed class WatchHubTests
 
         world.Settle();
         Assert.Contains(world.Received(1), response => response.WatchId == -1);
-        world.MustHaveToldAll();
+        world.AssertAllDelivered();
     }
 
     [Fact]
-    public void Etcd_17247_what_a_txn_changed_is_told_once_however_often_it_is_delivered_and_read()
+    public void Etcd_17247_the_events_of_a_repeated_commit_are_sent_once()
     {
         // Events are created in one place, from the commit. A repeated delivery is recognized by its revision.
         using var world = new HubWorld();
@@ -283,11 +283,11 @@ public sealed class WatchHubTests
         world.Do(new DeliverAction(1, -1));
         world.Settle();
         Assert.Equal(["b", "c", "settled"], world.Received(2).SelectMany(response => response.Events).Select(change => change.Kv.Key.ToStringUtf8()));
-        world.MustHaveToldAll();
+        world.AssertAllDelivered();
     }
 
     [Fact]
-    public void A_key_that_is_deleted_put_and_deleted_at_one_revision_had_before_it_what_it_was_before_the_txn_live_as_in_replay()
+    public void The_prev_kv_of_a_key_that_a_txn_changes_repeatedly_predates_the_txn_live_and_in_history()
     {
         using var world = new HubWorld();
         world.Do(new WriteAction(new PutRequest { Key = Bytes("k"), Value = Bytes("old") }));
@@ -319,8 +319,8 @@ public sealed class WatchHubTests
         world.Do(new ReclaimAction(100));
         world.Do(new CreateAction(1, new WatchCreateRequest { Key = Bytes("k"), StartRevision = 3, PrevKv = true }));
         world.Settle();
-        var told = Assert.Single(world.Received(1).SelectMany(response => response.Events));
-        Assert.Equal((Event.Types.EventType.Delete, 3L), (told.Type, told.Kv.ModRevision));
-        world.MustHaveToldAll();
+        var deletion = Assert.Single(world.Received(1).SelectMany(response => response.Events));
+        Assert.Equal((Event.Types.EventType.Delete, 3L), (deletion.Type, deletion.Kv.ModRevision));
+        world.AssertAllDelivered();
     }
 }

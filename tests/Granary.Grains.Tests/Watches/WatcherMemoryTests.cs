@@ -15,12 +15,14 @@ public sealed class WatcherMemoryTests
     {
         const int Watchers = 10_000;
         var hub = new WatchHub(position: 1, NoMetrics.Watches);
-        var outlet = new WatchSendBuffer(1 << 20, requiresLeader: false, new WatchBudget(1 << 20));
+        var sendBuffer = new WatchSendBuffer(1 << 20, requiresLeader: false, new WatchBudget(1 << 20));
         var before = GC.GetTotalMemory(forceFullCollection: true);
         for (var i = 0; i < Watchers; i++)
         {
-            hub.Create(1, outlet, new WatchCreateRequest { Key = ByteString.CopyFromUtf8($"key{i}"), RangeEnd = ByteString.CopyFromUtf8(i % 2 == 0 ? "" : $"key{i}0") }, 1);
-            Assert.True(outlet.TryTake(out _, out _, out _));
+            var key = ByteString.CopyFromUtf8($"key{i}");
+            var end = ByteString.CopyFromUtf8(i % 2 == 0 ? "" : $"key{i}0");
+            hub.Create(1, sendBuffer, new WatchCreateRequest { Key = key, RangeEnd = end }, 1);
+            Assert.True(sendBuffer.TryTake(out _, out _, out _));
         }
 
         var bytes = (GC.GetTotalMemory(forceFullCollection: true) - before) / Watchers;
