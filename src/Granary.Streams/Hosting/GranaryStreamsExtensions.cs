@@ -35,7 +35,7 @@ public static class GranaryStreamsExtensions
             static (OptionsBuilder<MemoryGrainStorageOptions> store) => store.Configure<Serializer>(
                 static (options, serializer) => options.GrainStorageSerializer = new OrleansGrainStorageSerializer(serializer)));
         AddSiloStream(silo);
-        silo.Services.AddSingleton<WatchSubscriber>().AddSingleton<WatchDemand>();
+        silo.Services.AddSingleton<WatchSubscriber>().AddSingleton<WatchStreamMetrics>().AddSingleton<WatchDemand>();
         AddKeyStreams(silo.Services).AddSingleton<CommitFanOut>().AddSingleton<ImplicitBindings>();
         silo.Services.AddSingleton<IConfigurationValidator, ImplicitSubscriptionCheck>();
         silo.Services.AddKeyedSingleton<IStreamProvider, SiloStreamProvider>(CommitStream.ProviderName);

@@ -11,7 +11,7 @@ namespace Granary.Streams.Subscribers;
 /// Watchers end with the hub's activation, so nothing is stored. The hub is reentrant and on this silo, so each batch is a turn on its
 /// scheduler instead of a grain call. The hub is also the stream's filter: commits that match no watcher cost it no turn.
 /// </remarks>
-internal sealed class WatchSubscriber(Replica replica) : ISubscriber
+internal sealed class WatchSubscriber(Replica replica, WatchStreamMetrics metrics) : ISubscriber
 {
     private readonly ConcurrentDictionary<Guid, FeedReader> _readers = new();
 
@@ -28,10 +28,7 @@ internal sealed class WatchSubscriber(Replica replica) : ISubscriber
         var id = Guid.NewGuid();
         var reader = new FeedReader(replica.Feed, from ?? replica.State.Revision + 1, filter);
         _readers[id] = reader;
-        reader.Start(
-            commits => hub.OnNextAsync(Array.ConvertAll(commits, WithToken)),
-            exception => hub.OnErrorAsync(exception).Ignore(),
-            TaskScheduler.Current);
+        reader.Start(commits => Deliver(hub, commits), exception => hub.OnErrorAsync(exception).Ignore(), TaskScheduler.Current);
         return Task.FromResult(id);
     }
 
@@ -50,5 +47,10 @@ internal sealed class WatchSubscriber(Replica replica) : ISubscriber
     // Only the hub has its handle, so that no other caller can end its subscription.
     public Task<IEnumerable<Guid>> List(StreamId stream) => Task.FromResult<IEnumerable<Guid>>([]);
 
-    private static SequentialItem<Commit> WithToken(Commit commit) => new(commit, new RevisionToken(commit.Revision));
+    private Task Deliver(IAsyncBatchObserver<Commit> hub, Commit[] commits)
+    {
+        metrics.CountBatch();
+        var items = Array.ConvertAll(commits, static commit => new SequentialItem<Commit>(commit, new RevisionToken(commit.Revision)));
+        return hub.OnNextAsync(items);
+    }
 }
