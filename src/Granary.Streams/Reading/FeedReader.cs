@@ -4,8 +4,8 @@ namespace Granary.Streams.Reading;
 
 /// <summary>Passes the feed to the owner of a <see cref="FanOut"/>. Commits that the owner's filter skips schedule no work.</summary>
 /// <remarks>
-/// A batch is repeated until its handler succeeds. If the feed has dropped commits, the next batch is the newest revision without its
-/// events, so the owner learns of the gap immediately.
+/// A batch is repeated until its handler succeeds. If commits are missing, the next batch is the newest revision without its events, so
+/// the owner learns of the gap immediately.
 /// </remarks>
 internal sealed class FeedReader(CommitFeed feed, long from, ICommitFilter filter) : IDisposable
 {
@@ -13,6 +13,9 @@ internal sealed class FeedReader(CommitFeed feed, long from, ICommitFilter filte
 
     private readonly FeedFollower _follower = feed.Follow(from, filter);
     private volatile bool _isDisposed;
+
+    /// <summary>The replica from which to read the commits that the feed has dropped. Then only a compaction causes a gap.</summary>
+    public Replica? History { get; init; }
 
     /// <summary>Starts to call the handlers on a scheduler.</summary>
     public void Start(Func<Commit[], Task> onCommits, Action<Exception> onFailure, TaskScheduler scheduler) =>
@@ -50,7 +53,13 @@ internal sealed class FeedReader(CommitFeed feed, long from, ICommitFilter filte
 
     private async Task DeliverBatch(Func<Commit[], Task> onCommits)
     {
-        var commits = FeedCommits.Read(feed, _follower.Next) ?? [FeedCommits.Unlisted(feed.LastRevision)];
+        var commits = FeedCommits.Read(feed, _follower.Next);
+        if (commits is null && History is not null)
+        {
+            commits = HistoryCommits.Read(History, _follower.Next);
+        }
+
+        commits ??= [FeedCommits.Unlisted(feed.LastRevision)];
         if (commits.Length > 0)
         {
             await onCommits(commits);

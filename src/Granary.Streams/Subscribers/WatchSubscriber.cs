@@ -25,8 +25,15 @@ internal sealed class WatchSubscriber(Replica replica, WatchStreamMetrics metric
             throw new InvalidOperationException($"Only {Name} subscribes to {stream}. For all keys, use CommitStream.OfPrefix(\"\").");
         }
 
+        // A silo has one hub, so an earlier reader belongs to an activation that failed before it could unsubscribe.
+        foreach (var earlier in _readers.Keys)
+        {
+            End(earlier);
+        }
+
+        // One read of history is far cheaper than a gap, which would send every watcher to catch up.
         var id = Guid.NewGuid();
-        var reader = new FeedReader(replica.Feed, from ?? replica.State.Revision + 1, filter);
+        var reader = new FeedReader(replica.Feed, from ?? replica.State.Revision + 1, filter) { History = replica };
         _readers[id] = reader;
         reader.Start(commits => Deliver(hub, commits), exception => hub.OnErrorAsync(exception).Ignore(), TaskScheduler.Current);
         return Task.FromResult(id);
@@ -36,16 +43,20 @@ internal sealed class WatchSubscriber(Replica replica, WatchStreamMetrics metric
 
     public Task Unsubscribe(StreamId stream, Guid id)
     {
-        if (_readers.TryRemove(id, out var reader))
-        {
-            reader.Dispose();
-        }
-
+        End(id);
         return Task.CompletedTask;
     }
 
     // Only the hub has its handle, so that no other caller can end its subscription.
     public Task<IEnumerable<Guid>> List(StreamId stream) => Task.FromResult<IEnumerable<Guid>>([]);
+
+    private void End(Guid id)
+    {
+        if (_readers.TryRemove(id, out var reader))
+        {
+            reader.Dispose();
+        }
+    }
 
     private Task Deliver(IAsyncBatchObserver<Commit> hub, Commit[] commits)
     {

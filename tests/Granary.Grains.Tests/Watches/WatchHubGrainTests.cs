@@ -2,7 +2,9 @@ using Google.Protobuf;
 using Granary.Grains.Tests.Cluster;
 using Granary.Grains.Watches;
 using Granary.Mvcc.Auth;
+using Granary.Mvcc.Evaluation;
 using Granary.Protos;
+using Granary.Replication.Commits;
 using Granary.Storage.Replicas;
 using Granary.TestSupport;
 using Microsoft.Extensions.DependencyInjection;
@@ -28,6 +30,32 @@ public sealed class WatchHubGrainTests
 
         var delivered = Assert.Single((await client.Read()).Events).Kv;
         Assert.Equal(("watched", put.Header.Revision), (delivered.Key.ToStringUtf8(), delivered.ModRevision));
+        Assert.Equal(0, gaps.Value);
+    }
+
+    [Fact]
+    public async Task A_group_that_overflows_the_feed_sends_no_watcher_to_catch_up()
+    {
+        await using var silos = await TwoSilos.Start();
+        using var gaps = new InstrumentSum(silos.Follower.GetRequiredService<WatchMetrics>().Gaps);
+        var client = new Client(silos, capacityBytes: 1 << 20);
+        await client.Create(new WatchCreateRequest { Key = ByteString.CopyFromUtf8("watched") });
+        Assert.True((await client.Read()).Created);
+
+        using var view = silos.Leader.GetRequiredService<Replica>().View();
+        var group = new BatchEvaluation(view);
+        group.Write(Put("watched", 1).RequestPut, Caller.Server, Stop);
+        for (var i = 0; i < 20; i++)
+        {
+            group.Write(Put($"large/{i}", 1 << 20).RequestPut, Caller.Server, Stop);
+        }
+
+        await silos.Log.Append(new CommitBatch(group, EvaluatedAt: 0, Term: 1, Ranges: [], Requests: []));
+        var last = await silos.Put("watched", Stop);
+
+        Assert.Equal(group.FirstRevision, (await client.Read()).Events[0].Kv.ModRevision);
+        var streams = silos.Follower.GetRequiredService<WatchStreams>();
+        await TwoSilos.WaitUntil("the hub has passed the group", () => streams.DeliveredRevision == last.Header.Revision);
         Assert.Equal(0, gaps.Value);
     }
 
