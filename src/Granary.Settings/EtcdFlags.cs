@@ -72,14 +72,15 @@ internal static class EtcdFlags
 
     public static readonly IReadOnlyDictionary<string, EtcdFlag> ByName = All.ToDictionary(static flag => flag.Name);
 
-    private static EtcdFlag Switch(string name, string objection) => new(name, value => FlagValues.Bool(value) ? objection : null, IsSwitch: true);
+    private static EtcdFlag Switch(string name, string error) => new(name, value => FlagValues.Bool(value) ? error : null, IsSwitch: true);
 
     // Any value of these flags requests the feature.
-    private static IEnumerable<EtcdFlag> Named(IEnumerable<string> names, string objection) => names.Select(name => new EtcdFlag(name, _ => objection));
+    private static IEnumerable<EtcdFlag> Named(IEnumerable<string> names, string error) =>
+        names.Select(name => new EtcdFlag(name, _ => error));
 
     // A file may explicitly set these to false.
-    private static EtcdFlag Section(string name, string objection) =>
-        new(name, value => FlagValues.IsFalse(value) ? null : objection, IsInFilesOnly: true);
+    private static EtcdFlag Section(string name, string error) =>
+        new(name, value => FlagValues.IsFalse(value) ? null : error, IsInFilesOnly: true);
 
     /// <summary>Applies a list of etcd feature gates.</summary>
     /// <exception cref="FormatException">A feature is unknown.</exception>

@@ -78,7 +78,7 @@ public sealed class CertificateTests : IDisposable
             {
                 try
                 {
-                    RevocationList.Parse(input.Bytes).Objection([revoked]);
+                    RevocationList.Parse(input.Bytes).Error([revoked]);
                 }
                 catch (FormatException)
                 {
@@ -124,7 +124,7 @@ public sealed class CertificateTests : IDisposable
                     }
 
                     DistinguishedNames.CommonName(certificate);
-                    if (clients.Objection(certificate, chain) is null)
+                    if (clients.Error(certificate, chain) is null)
                     {
                         Assert.Equal(good.Subject, certificate.Subject);
                         Assert.Equal(good.GetPublicKeyString(), certificate.GetPublicKeyString());

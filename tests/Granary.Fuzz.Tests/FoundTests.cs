@@ -69,7 +69,9 @@ public sealed class FoundTests(FuzzedServer server) : IClassFixture<FuzzedServer
             return Task.CompletedTask;
         }
 
-        var front = new HttpFront(new HttpHandlers(Serve, Serve, Gateway: null, PlainKeys: null, Console: null), null!, new ServerOptions(), static () => false, NullLogger.Instance);
+        var front = new HttpDispatcher(
+            new HttpHandlers(Serve, Serve, Gateway: null, PlainKeys: null, Console: null), null!, new ServerOptions(),
+            static () => false, NullLogger.Instance);
         foreach (var isLeft in (bool[])[true, false])
         {
             var context = new DefaultHttpContext { RequestAborted = new CancellationToken(isLeft) };

@@ -54,13 +54,14 @@ public static class GranaryGrainsExtensions
         services.AddSingleton<GrainHomes>().AddSingleton<OtherReplicas>();
         services.AddPlacementDirector<LeaderPlacementStrategy, LeaderPlacementDirector>();
         services.AddPlacementDirector<SiloPlacementStrategy, SiloPlacementDirector>();
-        silo.AddGrainDirectory(HomeDirectory.OfTerms, static (provider, _) => new HomeDirectory(provider.GetRequiredService<GrainHomes>().OfTerm));
-        silo.AddGrainDirectory(HomeDirectory.OfThisSilo, static (provider, _) =>
+        silo.AddGrainDirectory(
+            KeyedGrainDirectory.OfTerms, static (provider, _) => new KeyedGrainDirectory(provider.GetRequiredService<GrainHomes>().OfTerm));
+        silo.AddGrainDirectory(KeyedGrainDirectory.OfThisSilo, static (provider, _) =>
         {
             var here = provider.GetRequiredService<ILocalSiloDetails>().SiloAddress;
-            return new HomeDirectory(_ => here);
+            return new KeyedGrainDirectory(_ => here);
         });
-        silo.AddGrainDirectory(HomeDirectory.OfSilos, static (_, _) => new HomeDirectory(GrainHomes.OfSilo));
+        silo.AddGrainDirectory(KeyedGrainDirectory.OfSilos, static (_, _) => new KeyedGrainDirectory(GrainHomes.OfSilo));
         return silo;
     }
 

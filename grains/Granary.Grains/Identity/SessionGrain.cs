@@ -6,7 +6,7 @@ using Orleans.GrainDirectory;
 namespace Granary.Grains.Identity;
 
 /// <summary>Receives the tokens that other silos issue.</summary>
-[Reentrant, SiloPlacement, GrainDirectory(HomeDirectory.OfSilos)]
+[Reentrant, SiloPlacement, GrainDirectory(KeyedGrainDirectory.OfSilos)]
 internal sealed class SessionGrain(ISessions sessions, ILeadership leadership) : Grain, ISessionGrain
 {
     public async ValueTask Add(Session session, CancellationToken cancellationToken)

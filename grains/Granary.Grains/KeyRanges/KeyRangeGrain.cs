@@ -20,7 +20,7 @@ namespace Granary.Grains.KeyRanges;
 /// Every write, local or forwarded, reaches the pump through the queue of the <see cref="LocalRangeWriter"/>.
 /// The range's bounds never change. A split or a merge latches it and retires it; the grain then passes its writes on, and deactivates.
 /// </remarks>
-[Reentrant, LeaderPlacement, GrainDirectory(HomeDirectory.OfTerms)]
+[Reentrant, LeaderPlacement, GrainDirectory(KeyedGrainDirectory.OfTerms)]
 internal sealed class KeyRangeGrain : Grain, IKeyRangeGrain
 {
     private static readonly TimeSpan MaxBatchDuration = TimeSpan.FromMinutes(10);

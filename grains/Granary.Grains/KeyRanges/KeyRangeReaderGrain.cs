@@ -13,7 +13,7 @@ using Orleans.GrainDirectory;
 namespace Granary.Grains.KeyRanges;
 
 /// <summary>Reads from this silo's replica. A short read runs in the grain's turn; a long one continues outside it, in steps.</summary>
-[StatelessWorker, Reentrant, GrainDirectory(HomeDirectory.OfThisSilo)]
+[StatelessWorker, Reentrant, GrainDirectory(KeyedGrainDirectory.OfThisSilo)]
 internal sealed class KeyRangeReaderGrain(Replica replica, ScanSlots slots, KeyRangeMetrics metrics) : Grain, IKeyRangeReaderGrain
 {
     private const int EntriesPerStep = 256;

@@ -13,7 +13,7 @@ using Orleans.GrainDirectory;
 namespace Granary.Grains.KeyRanges;
 
 /// <summary>Serves what no single range owns: writes across ranges, splits and merges, compaction, alarms, limits, users and roles.</summary>
-[Reentrant, LeaderPlacement, GrainDirectory(HomeDirectory.OfTerms)]
+[Reentrant, LeaderPlacement, GrainDirectory(KeyedGrainDirectory.OfTerms)]
 internal sealed class KeyspaceGrain(
     Replica replica, ICommitLog log, LatchTable latches, ForwardedCalls forwarded, CompactionWorker compaction, KeyRangeOptions options, KeyRangeMetrics metrics)
     : Grain, IKeyspaceGrain

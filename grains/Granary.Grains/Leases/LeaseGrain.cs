@@ -17,7 +17,7 @@ namespace Granary.Grains.Leases;
 /// Serves the lease requests of one slot, and hosts its <see cref="LeaseExpiry"/>. It deletes no key itself: grants, revocations and
 /// expiries are ordinary writes. A new term has a new grain, which gives every lease its checkpoint or its full TTL.
 /// </summary>
-[Reentrant, KeepAlive, LeaderPlacement, GrainDirectory(HomeDirectory.OfTerms)]
+[Reentrant, KeepAlive, LeaderPlacement, GrainDirectory(KeyedGrainDirectory.OfTerms)]
 internal sealed class LeaseGrain(
     Replica replica,
     ICommitLog log,

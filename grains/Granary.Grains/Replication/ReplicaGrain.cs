@@ -11,7 +11,7 @@ using Orleans.GrainDirectory;
 namespace Granary.Grains.Replication;
 
 /// <summary>Serves queries about this silo's replica.</summary>
-[Reentrant, SiloPlacement, GrainDirectory(HomeDirectory.OfSilos)]
+[Reentrant, SiloPlacement, GrainDirectory(KeyedGrainDirectory.OfSilos)]
 internal sealed class ReplicaGrain(Replica replica, ILeadership leadership, ICommitLog log, MemberLoads loads) : Grain, IReplicaGrain
 {
     public ValueTask<long> AppliedIndex(CancellationToken cancellationToken) => new(replica.State.AppliedIndex);

@@ -9,7 +9,7 @@ using Orleans.GrainDirectory;
 namespace Granary.Grains.Replication;
 
 /// <summary>Serves the leader's records and read index to its followers.</summary>
-[Reentrant, LeaderPlacement, GrainDirectory(HomeDirectory.OfTerms)]
+[Reentrant, LeaderPlacement, GrainDirectory(KeyedGrainDirectory.OfTerms)]
 internal sealed class ReplicationGrain(Replica replica, ICommitLog log, IRecordRelay? relay = null) : Grain, IReplicationGrain
 {
     public async ValueTask<long> ReadIndex(CancellationToken cancellationToken)

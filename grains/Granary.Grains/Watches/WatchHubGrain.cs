@@ -16,7 +16,7 @@ using Orleans.Streams;
 namespace Granary.Grains.Watches;
 
 /// <summary>Runs this silo's <see cref="WatchHub"/>: feeds it with the stream of commits and with the requests of watch streams, one at a time.</summary>
-[Reentrant, KeepAlive, SiloPlacement, GrainDirectory(HomeDirectory.OfSilos), ImplicitStreamSubscription(CommitStream.WatchNamespace)]
+[Reentrant, KeepAlive, SiloPlacement, GrainDirectory(KeyedGrainDirectory.OfSilos), ImplicitStreamSubscription(CommitStream.WatchNamespace)]
 internal sealed partial class WatchHubGrain(
     Replica replica,
     ILeadership leadership,

@@ -20,7 +20,7 @@ internal sealed class Passwords(int cost) : IDisposable
     private const int MaxWaiting = 1000;
 
     // Longer passwords are rejected without queuing: a thousand of them would use too much memory.
-    private const int MaxSaid = 4096;
+    private const int MaxSubmittedLength = 4096;
 
     // Half of the CPUs, and at least one.
     private readonly SemaphoreSlim _slots = new(Math.Max(1, Environment.ProcessorCount / 2));
@@ -44,7 +44,8 @@ internal sealed class Passwords(int cost) : IDisposable
     /// <param name="hash">The stored hash; null for an unknown user, which yields false in the same time.</param>
     /// <param name="cancellationToken">A token that cancels the wait.</param>
     /// <exception cref="EtcdException">Too many are waiting.</exception>
-    public Task<bool> Verify(string password, ByteString? hash, CancellationToken cancellationToken) => password.Length > MaxSaid ? Task.FromResult(false) : Work(
+    public Task<bool> Verify(string password, ByteString? hash, CancellationToken cancellationToken) =>
+        password.Length > MaxSubmittedLength ? Task.FromResult(false) : Work(
         () =>
         {
             try

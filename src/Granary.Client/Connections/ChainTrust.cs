@@ -40,11 +40,11 @@ internal static class ChainTrust
     /// <param name="authorities">The trusted CAs, or null for the system's.</param>
     /// <param name="intermediates">Further untrusted certificates to build with.</param>
     /// <returns>The chain from the leaf to the trusted CA, or why there is none.</returns>
-    public static (X509Certificate2[] Chain, string? Objection) Verify(
+    public static (X509Certificate2[] Chain, string? Error) Verify(
         X509Certificate2 leaf, X509Chain built, X509Certificate2Collection? authorities, IEnumerable<X509Certificate2>? intermediates = null)
     {
         var result = Evaluate(built, authorities);
-        if (result.Objection is null)
+        if (result.Error is null)
         {
             return result;
         }
@@ -58,7 +58,7 @@ internal static class ChainTrust
             chain.ChainPolicy.ExtraStore.AddRange(untrusted);
             chain.Build(leaf);
             var attempt = Evaluate(chain, trusted);
-            if (attempt.Objection is null)
+            if (attempt.Error is null)
             {
                 return attempt;
             }
@@ -69,7 +69,7 @@ internal static class ChainTrust
         return result;
     }
 
-    private static (X509Certificate2[] Chain, string? Objection) Evaluate(X509Chain chain, X509Certificate2Collection? authorities)
+    private static (X509Certificate2[] Chain, string? Error) Evaluate(X509Chain chain, X509Certificate2Collection? authorities)
     {
         var flags = chain.ChainStatus.Select(static status => status.Status);
         var length = authorities is null ? int.MaxValue : chain.ChainElements.TakeWhile(element => !IsAmong(authorities, element.Certificate)).Count() + 1;
@@ -80,8 +80,8 @@ internal static class ChainTrust
                 .Where(static flag => flag is not (X509ChainStatusFlags.PartialChain or X509ChainStatusFlags.UntrustedRoot));
         }
 
-        var objection = chain.ChainElements.Count == 0 ? "it is malformed" : string.Join(", and ", flags.Select(Describe).Distinct());
-        return objection.Length > 0 ? ([], objection) : ([.. chain.ChainElements.Take(length).Select(static element => element.Certificate)], null);
+        var error = chain.ChainElements.Count == 0 ? "it is malformed" : string.Join(", and ", flags.Select(Describe).Distinct());
+        return error.Length > 0 ? ([], error) : ([.. chain.ChainElements.Take(length).Select(static element => element.Certificate)], null);
     }
 
     private static string Describe(X509ChainStatusFlags flag) => flag switch

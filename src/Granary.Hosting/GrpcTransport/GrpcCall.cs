@@ -20,8 +20,8 @@ internal sealed class GrpcCall(string method, HttpContext http, DateTime deadlin
 
     public override string? CertificateUser => Http.Features.Get<CertificateUser>()?.Name;
 
-    /// <summary>The buffer of a large response, which <see cref="HeldBody.Send(HttpContext)"/> must send once the response has been written.</summary>
-    public HeldBody? Body { get; private set; }
+    /// <summary>The buffer of a large response, which must be sent once the response has been written.</summary>
+    public BufferedResponseBody? Body { get; private set; }
 
     public override string? Metadata(string key) => Header(key);
 
@@ -32,7 +32,7 @@ internal sealed class GrpcCall(string method, HttpContext http, DateTime deadlin
     {
         if (Reservation is { IsTaken: true } reservation)
         {
-            Body = new HeldBody(Http.Features.GetRequiredFeature<IHttpResponseBodyFeature>(), reservation, TimeProvider.System);
+            Body = new BufferedResponseBody(Http.Features.GetRequiredFeature<IHttpResponseBodyFeature>(), reservation, TimeProvider.System);
             Http.Features.Set<IHttpResponseBodyFeature>(Body);
         }
     }

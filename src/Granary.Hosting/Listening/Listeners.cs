@@ -12,7 +12,7 @@ namespace Granary.Hosting.Listening;
 /// <summary>Opens the listeners, each for its purpose, with limits that protect against idle or greedy clients.</summary>
 internal static class Listeners
 {
-    // Kestrel doubles its limit to bound the streams that it still tracks, in an int: more would turn into a small bound.
+    // Kestrel doubles its limit to bound the streams that it still tracks, in an int: more would turn into a small limit.
     private const uint MaxStreamsPerConnection = 1 << 29;
 
     // The limit per request; large enough for long tokens.
@@ -52,11 +52,12 @@ internal static class Listeners
         kestrel.Limits.Http2.KeepAlivePingTimeout = AtLeastASecond(options.PingTimeout);
 
         var traffic = kestrel.ApplicationServices.GetRequiredService<TrafficCounter>();
-        var clients = kestrel.ApplicationServices.GetRequiredService<ConnectionBound>();
+        var clients = kestrel.ApplicationServices.GetRequiredService<ConnectionLimit>();
         var onClientPort = options.ListenClientHttpUrls.Count > 0 ? ListenerPurpose.Grpc : ListenerPurpose.All;
         Listen(kestrel, options, options.ListenClientUrls, onClientPort, clients, traffic);
         Listen(kestrel, options, options.ListenClientHttpUrls, ListenerPurpose.Http, clients, traffic);
-        Listen(kestrel, options, options.ListenMetricsUrls, ListenerPurpose.Monitoring, new ConnectionBound(MaxMonitoring, MaxMonitoring), traffic: null);
+        var monitors = new ConnectionLimit(MaxMonitoring, MaxMonitoring);
+        Listen(kestrel, options, options.ListenMetricsUrls, ListenerPurpose.Monitoring, monitors, traffic: null);
     }
 
     public static void Configure(SocketTransportOptions sockets)
@@ -121,7 +122,7 @@ internal static class Listeners
         ServerOptions options,
         IReadOnlyList<ListenUrl> urls,
         ListenerPurpose purpose,
-        ConnectionBound bound,
+        ConnectionLimit limit,
         TrafficCounter? traffic)
     {
         foreach (var url in urls)
@@ -139,7 +140,7 @@ internal static class Listeners
         void Prepare(ListenOptions listen, ListenUrl url)
         {
             kestrel.ApplicationServices.GetRequiredService<BoundUrls>().Add(url, purpose, listen);
-            listen.Use(next => connection => bound.Serve(connection, next));
+            listen.Use(next => connection => limit.Serve(connection, next));
             if (traffic is not null)
             {
                 listen.Use(next => connection => traffic.Serve(connection, next));

@@ -44,7 +44,7 @@ internal static class SharedPort
                 return;
             }
 
-            ConnectionBound.MarkEstablished(connection);
+            ConnectionLimit.MarkEstablished(connection);
             if (isHttp2)
             {
                 connection.Features.Set<ITlsApplicationProtocolFeature>(ChosenHttp2.Instance);

@@ -87,7 +87,7 @@ internal sealed class SiloTls(PeerTls tls, RegisteredPeers? peers)
             RemoteCertificateValidation = (certificate, sent, errors) =>
             {
                 var unnamed = errors.HasFlag(SslPolicyErrors.RemoteCertificateNameMismatch) ? remote : null;
-                return tls.Accepts(remote, certificate, sent, named => peers?.AddressObjection(named, unnamed), peers);
+                return tls.Accepts(remote, certificate, sent, named => peers?.AddressError(named, unnamed), peers);
             },
         };
     }

@@ -31,7 +31,7 @@ internal sealed class ServerInstruments
         WatchStreams watches,
         CompactionWorker compaction,
         TrafficCounter traffic,
-        ConnectionBound connections,
+        ConnectionLimit connections,
         ResponseBudget responses,
         ClusterQuota quota,
         TimeProvider time,

@@ -1,6 +1,6 @@
 using Google.Protobuf;
 using Granary.Grains.Placement;
-using Granary.Hosting.InCluster;
+using Granary.Hosting.InProcess;
 using Granary.Orleans.Client;
 using Grpc.Core;
 using Orleans.GrainDirectory;
@@ -14,15 +14,15 @@ namespace Granary.Hosting.OrleansClients;
 /// Orleans does not report a client that has disappeared, so the grain ends a stream that is no longer read. A client whose calls move to another gateway
 /// reaches a grain without a stream, and gets the same error.
 /// </remarks>
-[PreferLocalPlacement, GrainDirectory(HomeDirectory.OfThisSilo)]
-internal sealed class StreamCallGrain(InClusterAdapter adapter, IHostApplicationLifetime lifetime) : Grain, IStreamCallGrain
+[PreferLocalPlacement, GrainDirectory(KeyedGrainDirectory.OfThisSilo)]
+internal sealed class StreamCallGrain(InProcessAdapter adapter, IHostApplicationLifetime lifetime) : Grain, IStreamCallGrain
 {
     // A batch ends with the response that reaches this size.
     private const int BatchBytes = 1 << 20;
 
     private static readonly TimeSpan IdleTimeout = TimeSpan.FromMinutes(1);
 
-    private InClusterStream<byte[]>? _stream;
+    private InProcessStream<byte[]>? _stream;
     private IGrainTimer? _idle;
 
     // A late cancellation activates a grain too.
@@ -41,7 +41,7 @@ internal sealed class StreamCallGrain(InClusterAdapter adapter, IHostApplication
 
         try
         {
-            _stream ??= new InClusterStream<byte[]>(
+            _stream ??= new InProcessStream<byte[]>(
                 adapter, request.Method, adapter.Parse(request.Method, request.Message), CallOrigin.Of(request), static response => response.ToByteArray(), CancellationToken.None);
         }
         catch (RpcException exception)

@@ -1,6 +1,6 @@
 using Google.Protobuf;
 using Granary.Grains.Placement;
-using Granary.Hosting.InCluster;
+using Granary.Hosting.InProcess;
 using Granary.Orleans.Client;
 using Grpc.Core;
 using Microsoft.Extensions.Options;
@@ -13,8 +13,9 @@ using Orleans.Runtime;
 namespace Granary.Hosting.OrleansClients;
 
 /// <summary>Passes the unary calls of Orleans clients to the request pipeline. It has no state, and runs on the silo whose gateway received the call.</summary>
-[Reentrant, PreferLocalPlacement, GrainDirectory(HomeDirectory.OfThisSilo)]
-internal sealed class UnaryCallGrain(InClusterAdapter adapter, IOptions<SiloMessagingOptions> messaging, IHostApplicationLifetime lifetime) : Grain, IUnaryCallGrain
+[Reentrant, PreferLocalPlacement, GrainDirectory(KeyedGrainDirectory.OfThisSilo)]
+internal sealed class UnaryCallGrain(InProcessAdapter adapter, IOptions<SiloMessagingOptions> messaging, IHostApplicationLifetime lifetime)
+    : Grain, IUnaryCallGrain
 {
     // Outside the grain's turns, so that calls run in parallel.
     public Task<StoreResponse> Call(StoreRequest request, TimeSpan timeout, Delivery delivery, CancellationToken cancellationToken) =>
@@ -29,7 +30,8 @@ internal sealed class UnaryCallGrain(InClusterAdapter adapter, IOptions<SiloMess
         RequestContext.Clear();
         try
         {
-            using var call = new InClusterCall(request.Method, CallOrigin.Of(request), requiresLeader: false, ends.Token, cancellationToken);
+            using var call = new InProcessCall(
+                request.Method, CallOrigin.Of(request), requiresLeader: false, ends.Token, cancellationToken);
             var response = await adapter.Call(adapter.Parse(request.Method, request.Message), call);
             var (bytes, maxBytes) = (response.CalculateSize(), messaging.Value.MaxMessageBodySize - StoreResponse.EnvelopeBytes);
 

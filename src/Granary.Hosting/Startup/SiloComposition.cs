@@ -2,7 +2,7 @@ using Granary.Grains.Hosting;
 using Granary.Grains.KeyRanges;
 using Granary.Grains.Maintenance;
 using Granary.Hosting.Engines;
-using Granary.Hosting.InCluster;
+using Granary.Hosting.InProcess;
 using Granary.Hosting.Membership;
 using Granary.Hosting.OrleansClients;
 using Granary.Orleans;
@@ -34,7 +34,7 @@ internal static class SiloComposition
         silo.Services.AddSingleton<SiloFailure>();
         silo.Services.AddSingleton<IFatalErrorHandler>(static services => services.GetRequiredService<SiloFailure>());
         engine.ConfigureSilo(silo, peer, gateway);
-        silo.Services.AddSingleton<InClusterAdapter>().AddSingleton<IStreamStore, StreamStore>();
+        silo.Services.AddSingleton<InProcessAdapter>().AddSingleton<IStreamStore, StreamStore>();
         if (gateway is not null)
         {
             silo.Services.AddSingleton(gateway).Configure<EndpointOptions>(gateway.AddTo);

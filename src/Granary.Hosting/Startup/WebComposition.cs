@@ -43,7 +43,7 @@ internal static class WebComposition
         builder.Services.AddSingleton(bound);
         builder.Services.AddSingleton<IBoundPorts>(bound);
         builder.Services.AddSingleton<TrafficCounter>();
-        builder.Services.AddSingleton(new ConnectionBound(options.MaxConnections, ConnectionBound.MaxSilentConnections));
+        builder.Services.AddSingleton(new ConnectionLimit(options.MaxConnections, ConnectionLimit.MaxSilentConnections));
         LogOutput.Configure(builder.Logging, options.LogLevel, options.LogFormat);
         HandshakeAttempt.CaptureFailures(builder.Logging);
         builder.WebHost.UseKestrelCore().ConfigureKestrel(kestrel => Listeners.Configure(kestrel, options));
@@ -153,7 +153,7 @@ internal static class WebComposition
         }
     }
 
-    private static HttpFront Front(WebApplication app)
+    private static HttpDispatcher Front(WebApplication app)
     {
         var services = app.Services;
         var options = services.GetRequiredService<ServerOptions>();
@@ -168,6 +168,6 @@ internal static class WebComposition
             options.EnableGrpcGateway ? services.GetRequiredService<GatewayEndpoint>().Serve : null,
             options.EnableGrpcGateway ? services.GetRequiredService<PlainKeysEndpoint>().Serve : null,
             options.EnableConsole ? http => services.GetRequiredService<ConsoleEndpoint>().Serve(http) : null);
-        return new HttpFront(handlers, services.GetRequiredService<HealthEndpoints>(), options, () => replica.State.Auth.IsEnabled, services.GetRequiredService<ILogger<HttpFront>>());
+        return new HttpDispatcher(handlers, services.GetRequiredService<HealthEndpoints>(), options, () => replica.State.Auth.IsEnabled, services.GetRequiredService<ILoggerFactory>().CreateLogger(HttpDispatcher.LogCategory));
     }
 }

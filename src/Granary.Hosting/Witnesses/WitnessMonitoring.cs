@@ -34,7 +34,8 @@ internal static class WitnessMonitoring
         metrics.UseGranaryMetrics();
         var handlers = new HttpHandlers(PlainText.NotFound, metrics.Build(), null, null, null);
         var health = new HealthEndpoints(new WitnessProbe(engine), new HealthMetrics(meters));
-        app.Run(new HttpFront(handlers, health, options, isAuthEnabled: static () => false, loggers.CreateLogger<HttpFront>()).Serve);
+        var logger = loggers.CreateLogger(HttpDispatcher.LogCategory);
+        app.Run(new HttpDispatcher(handlers, health, options, isAuthEnabled: static () => false, logger).Serve);
 
         app.Services.GetRequiredService<ProcessInstruments>();
         engine.Observe(meters);

@@ -19,22 +19,26 @@ internal sealed class ClientCertificates(TlsOptions options, CertificateFiles fi
     /// <summary>Returns why a client is rejected, or null.</summary>
     /// <param name="certificate">The client's certificate, if it sent one.</param>
     /// <param name="built">The chain that the handshake built with <see cref="Policy"/>.</param>
-    public string? Objection(X509Certificate2? certificate, X509Chain? built)
+    public string? Error(X509Certificate2? certificate, X509Chain? built)
     {
         if (certificate is null || built is null)
         {
             return "the client sent no certificate";
         }
 
-        var (chain, objection) = ChainTrust.Verify(certificate, built, files.Authorities, intermediates.Of(certificate));
-        objection ??= chain.All(static link => ChainTrust.AllowsUsage(link, ClientAuthentication)) ? null : "the extended key usage of the certificate or of its CA does not allow clientAuth";
-        objection ??= options.ClientCertAllowedHostnames is { Count: > 0 } hosts && !IsForOneOf(certificate, hosts) ? $"it is valid for none of {string.Join(", ", hosts)}" : null;
-        objection ??= files.Revoked.Objection(chain);
-        if (objection is null)
+        var (chain, error) = ChainTrust.Verify(certificate, built, files.Authorities, intermediates.Of(certificate));
+        error ??= chain.All(static link => ChainTrust.AllowsUsage(link, ClientAuthentication))
+            ? null
+            : "the extended key usage of the certificate or of its CA does not allow clientAuth";
+        error ??= options.ClientCertAllowedHostnames is { Count: > 0 } hosts && !IsForOneOf(certificate, hosts)
+            ? $"it is valid for none of {string.Join(", ", hosts)}"
+            : null;
+        error ??= files.Revoked.Error(chain);
+        if (error is null)
         {
             intermediates.Add(chain);
         }
 
-        return objection;
+        return error;
     }
 }

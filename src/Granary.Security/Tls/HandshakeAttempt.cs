@@ -37,16 +37,16 @@ internal sealed class HandshakeAttempt(EndPoint? remote)
     public static void CaptureFailures(ILoggingBuilder logging) =>
         logging.AddProvider(new FailureCapture()).AddFilter<FailureCapture>(category: null, LogLevel.None).AddFilter<FailureCapture>(KestrelCategory, LogLevel.Debug);
 
-    /// <summary>Records the result of validating a certificate; returns true if there is no objection.</summary>
-    public bool Accepts(X509Certificate2? certificate, string? objection)
+    /// <summary>Records the result of validating a certificate; returns true if there is no error.</summary>
+    public bool Accepts(X509Certificate2? certificate, string? error)
     {
-        if (certificate is not null && objection is not null)
+        if (certificate is not null && error is not null)
         {
             (Subject, Issuer) = (Printable(certificate.Subject), Printable(certificate.Issuer));
         }
 
-        Reason ??= objection;
-        return objection is null;
+        Reason ??= error;
+        return error is null;
     }
 
     public void Fail(string reason) => Reason ??= reason;

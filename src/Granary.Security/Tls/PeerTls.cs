@@ -81,34 +81,34 @@ internal sealed partial class PeerTls : IPeerSecurity
     }
 
     /// <summary>Verifies another member's certificate, and logs a rejection.</summary>
-    /// <param name="nameObjection">Checks the names in a certificate that a CA has signed.</param>
+    /// <param name="nameError">Checks the names in a certificate that a CA has signed.</param>
     /// <param name="registry">Checks a self-signed certificate. Without it, any is accepted.</param>
     public bool Accepts(
-        IPEndPoint? remote, X509Certificate2? certificate, X509Chain? sent, Func<X509Certificate2, string?> nameObjection,
+        IPEndPoint? remote, X509Certificate2? certificate, X509Chain? sent, Func<X509Certificate2, string?> nameError,
         RegisteredPeers? registry = null)
     {
         var attempt = new HandshakeAttempt(remote);
-        var objection = certificate is null ? "the member sent no certificate"
-            : IsSelfSigned ? registry?.SelfSignedObjection(certificate)
-            : Objection(certificate, sent) ?? (_options.AllowedHostnames is not { Count: > 0 } allowed ? nameObjection(certificate)
+        var error = certificate is null ? "the member sent no certificate"
+            : IsSelfSigned ? registry?.SelfSignedError(certificate)
+            : Error(certificate, sent) ?? (_options.AllowedHostnames is not { Count: > 0 } allowed ? nameError(certificate)
                 : ClientCertificates.IsForOneOf(certificate, allowed) ? null
                 : $"it is valid for none of {string.Join(", ", allowed)}");
-        if (!attempt.Accepts(certificate, objection))
+        if (!attempt.Accepts(certificate, error))
         {
             _rejections.Write(attempt);
         }
 
-        return objection is null;
+        return error is null;
     }
 
-    private string? Objection(X509Certificate2 certificate, X509Chain? sent)
+    private string? Error(X509Certificate2 certificate, X509Chain? sent)
     {
         var material = Current();
         using var built = new X509Chain { ChainPolicy = ChainTrust.Policy(material.Authorities) };
         built.ChainPolicy.ExtraStore.AddRange(sent?.ChainPolicy.ExtraStore ?? []);
         built.Build(certificate);
-        var (chain, objection) = ChainTrust.Verify(certificate, built, material.Authorities);
-        return objection ?? material.Revoked.Objection(chain)
+        var (chain, error) = ChainTrust.Verify(certificate, built, material.Authorities);
+        return error ?? material.Revoked.Error(chain)
             ?? (_options.AllowedCommonNames is { Count: > 0 } names && !names.Contains(DistinguishedNames.CommonName(certificate))
                 ? $"its common name is none of {string.Join(", ", names)}"
                 : null);

@@ -14,7 +14,7 @@ internal sealed class RegisteredPeers(IClusterEngine engine)
 
     public static string Thumbprint(X509Certificate2 certificate) => certificate.GetCertHashString(HashAlgorithmName.SHA256);
 
-    public string? SelfSignedObjection(X509Certificate2 certificate)
+    public string? SelfSignedError(X509Certificate2 certificate)
     {
         var thumbprint = Thumbprint(certificate);
         return engine.Certificates is not { } registry || _known.Contains(thumbprint) ? null
@@ -28,7 +28,7 @@ internal sealed class RegisteredPeers(IClusterEngine engine)
     /// </summary>
     /// <param name="certificate">The other member's certificate.</param>
     /// <param name="unnamed">The endpoint that was connected to, if the certificate does not name its address.</param>
-    public string? AddressObjection(X509Certificate2 certificate, IPEndPoint? unnamed)
+    public string? AddressError(X509Certificate2 certificate, IPEndPoint? unnamed)
     {
         return unnamed is null || NamesPeerUrl() ? null
             : Reload(async () => _members = await engine.Members.List().ConfigureAwait(false))
@@ -44,7 +44,7 @@ internal sealed class RegisteredPeers(IClusterEngine engine)
     }
 
     /// <summary>
-    /// Reads from the member registry; returns an objection if it is unavailable. It blocks, because certificate validation is synchronous.
+    /// Reads from the member registry; returns an error if it is unavailable. It blocks, because certificate validation is synchronous.
     /// </summary>
     private static string? Reload(Func<Task> read)
     {

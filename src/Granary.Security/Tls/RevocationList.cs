@@ -35,7 +35,7 @@ internal sealed class RevocationList
 
     /// <summary>Returns why a chain is revoked, or null.</summary>
     /// <param name="chain">The certificates from the leaf to the trusted CA. A root cannot revoke itself, so its own serial number is ignored.</param>
-    public string? Objection(IReadOnlyList<X509Certificate2> chain) =>
+    public string? Error(IReadOnlyList<X509Certificate2> chain) =>
         chain.Where((certificate, i) => i == 0 || i < chain.Count - 1 || certificate.Subject != certificate.Issuer).FirstOrDefault(Contains) is { } revoked
             ? $"the certificate with serial number {revoked.SerialNumber} is revoked"
             : null;

@@ -82,7 +82,7 @@ internal sealed partial class ServerTls
             options.AllowTlsResume = !_intermediates.IsFull;
             options.CertificateChainPolicy = clients.Policy;
             options.RemoteCertificateValidationCallback = (_, certificate, chain, _) =>
-                attempt.Accepts(certificate as X509Certificate2, clients.Objection(certificate as X509Certificate2, chain));
+                attempt.Accepts(certificate as X509Certificate2, clients.Error(certificate as X509Certificate2, chain));
         }
 
         return options;

@@ -82,7 +82,7 @@ public sealed class KeyFileTests : IDisposable
         var list = new CertificateRevocationListBuilder();
         list.AddEntry(client);
         var revoked = RevocationList.Parse(list.Build(new X500DistinguishedName(listIssuer), signer, 1, tomorrow, HashAlgorithmName.SHA256, identifier));
-        Assert.Equal(isRevoked, revoked.Objection([client]) is not null);
+        Assert.Equal(isRevoked, revoked.Error([client]) is not null);
     }
 
     [Fact]

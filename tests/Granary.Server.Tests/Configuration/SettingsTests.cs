@@ -91,7 +91,7 @@ public sealed partial class SettingsTests : IDisposable
             .ToList();
         var actual = OfThePrograms.Select(name => (name, "supported"))
             .Concat(Flags.Effective.Where(flag => !flag.IsOwn).Select(flag => (flag.Name, "supported")))
-            .Concat(EtcdFlags.All.Select(flag => (flag.Name, flag.Objection is null ? "ignored" : "refused")));
+            .Concat(EtcdFlags.All.Select(flag => (flag.Name, flag.Error is null ? "ignored" : "refused")));
         Assert.Equal(actual.Order(), reference.Order());
     }
 
@@ -209,7 +209,7 @@ public sealed partial class SettingsTests : IDisposable
     [Fact]
     public void A_flag_without_effect_is_ignored_and_reported_for_any_value()
     {
-        foreach (var flag in EtcdFlags.All.Where(flag => flag.Objection is null))
+        foreach (var flag in EtcdFlags.All.Where(flag => flag.Error is null))
         {
             foreach (var source in Enum.GetValues<Source>().Where(source => !flag.IsInFilesOnly || source == Source.File))
             {

@@ -283,7 +283,7 @@ public sealed class HttpTests
     {
         await using var server = await InProcessServer.Start(Stop);
         using var log = new ListLog();
-        var front = new HttpFront(
+        var front = new HttpDispatcher(
             new HttpHandlers(static _ => Task.CompletedTask, static _ => Task.CompletedTask, static _ => throw new InvalidOperationException("a fault of ours"), PlainKeys: null, Console: null),
             server.Services.GetRequiredService<HealthEndpoints>(),
             new ServerOptions(),

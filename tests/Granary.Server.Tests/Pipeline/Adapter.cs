@@ -7,5 +7,5 @@ public enum Adapter
     GrpcLibrary,
     Json,
     WebSocket,
-    InCluster,
+    InProcess,
 }

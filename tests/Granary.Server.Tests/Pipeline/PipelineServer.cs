@@ -2,7 +2,7 @@ using System.Net.WebSockets;
 using System.Text;
 using System.Text.Json;
 using Google.Protobuf;
-using Granary.Hosting.InCluster;
+using Granary.Hosting.InProcess;
 using Granary.Mvcc.Auth;
 using Granary.Protos;
 using Granary.Replication.Roles;
@@ -68,7 +68,9 @@ internal sealed class PipelineServer : IAsyncDisposable
                 return response.TryGetProperty("code", out var code) ? ((StatusCode)code.GetInt32(), response.GetProperty("message").GetString()!) : (StatusCode.OK, "");
             }
 
-            await (adapter == Adapter.InCluster ? InProcess(request, requiresLeader, timeout) : OverGrpc(request, requiresLeader, timeout, adapter == Adapter.GrpcLibrary));
+            await (adapter == Adapter.InProcess
+                ? InProcess(request, requiresLeader, timeout)
+                : OverGrpc(request, requiresLeader, timeout, adapter == Adapter.GrpcLibrary));
             return (StatusCode.OK, "");
         }
         catch (RpcException exception)
@@ -99,8 +101,10 @@ internal sealed class PipelineServer : IAsyncDisposable
     private async Task InProcess(PutRequest request, bool requiresLeader, TimeSpan? timeout)
     {
         using var ended = new CancellationTokenSource(timeout ?? Timeout.InfiniteTimeSpan);
-        using var call = new InClusterCall(PutPath, CallOrigin.InProcess(userName: null) with { Caller = Caller.Anonymous }, requiresLeader, ended.Token, CancellationToken.None);
-        await Services.GetRequiredService<InClusterAdapter>().Call(request, call);
+        using var call = new InProcessCall(
+            PutPath, CallOrigin.InProcess(userName: null) with { Caller = Caller.Anonymous }, requiresLeader, ended.Token,
+            CancellationToken.None);
+        await Services.GetRequiredService<InProcessAdapter>().Call(request, call);
     }
 
     private async Task<string> Post(string json, Dictionary<string, string> headers)

@@ -54,7 +54,9 @@ public sealed class PipelineTests
 
             var entries = server.AuditEntries.Where(static entry => entry.GetProperty("method").GetString() == PipelineServer.PutPath).ToList();
             Assert.Equal((adapter, calls, $"{rule.Outcome.Code}"), (adapter, entries.Count, entries[^1].GetProperty("result").GetString()));
-            Assert.StartsWith(adapter == Adapter.InCluster ? "in-cluster" : "ipv4:127.0.0.1:", entries[^1].GetProperty("peer").GetString(), StringComparison.Ordinal);
+            Assert.StartsWith(
+                adapter == Adapter.InProcess ? "in-cluster" : "ipv4:127.0.0.1:", entries[^1].GetProperty("peer").GetString(),
+                StringComparison.Ordinal);
         }
 
         var state = server.Services.GetRequiredService<Replica>().State;

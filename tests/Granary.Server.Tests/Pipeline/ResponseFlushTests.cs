@@ -51,7 +51,7 @@ public sealed class ResponseFlushTests
         var time = new FakeTimeProvider();
         using var client = new ClientStream(() => time.Advance(timePerFlush));
         using var reservation = new ResponseReservation(new ResponseBudget(BodyBytes, maxReading: 1));
-        var body = new HeldBody(new StreamResponseBodyFeature(client), reservation, time);
+        var body = new BufferedResponseBody(new StreamResponseBodyFeature(client), reservation, time);
         body.Writer.Write(content);
 
         await body.Send(new DefaultHttpContext());

@@ -2,9 +2,9 @@ using System.Security.Cryptography;
 using Granary.Api.Metrics;
 using Granary.Client;
 using Granary.Client.Connections;
-using Granary.Hosting.InCluster;
+using Granary.Hosting.InProcess;
 using Granary.Hosting.Lifetime;
-using Granary.Server.InCluster;
+using Granary.Server.InProcess;
 using Granary.TestSupport;
 using Grpc.Core;
 using Microsoft.Extensions.DependencyInjection;
@@ -12,7 +12,7 @@ using Microsoft.Extensions.DependencyInjection;
 namespace Granary.Server.Tests.Embedding;
 
 /// <summary>Grains and services in a server's process call the store, and get the same results as a gRPC client.</summary>
-public sealed class InClusterTests
+public sealed class InProcessClientTests
 {
     private static CancellationToken Stop => TestContext.Current.CancellationToken;
 
@@ -157,7 +157,8 @@ public sealed class InClusterTests
         await Assert.ThrowsAnyAsync<OperationCanceledException>(() => client.GetAsync("key", new CancellationToken(canceled: true)));
 
         // This call stays open until the server stops, whatever happens before.
-        var direct = new InClusterCalls(host.Services.GetRequiredService<InClusterAdapter>(), new InClusterClientOptions(), TimeProvider.System);
+        var direct = new InProcessCalls(
+            host.Services.GetRequiredService<InProcessAdapter>(), new InClusterClientOptions(), TimeProvider.System);
         var begun = new TaskCompletionSource();
         var watching = Task.Run(
             async () =>
@@ -221,7 +222,9 @@ public sealed class InClusterTests
     }
 
     private static GranaryClient As(GranaryHost host, string user) => new(
-        new InClusterCalls(host.Services.GetRequiredService<InClusterAdapter>(), new InClusterClientOptions { UserName = user }, TimeProvider.System), TimeProvider.System);
+        new InProcessCalls(
+            host.Services.GetRequiredService<InProcessAdapter>(), new InClusterClientOptions { UserName = user }, TimeProvider.System),
+        TimeProvider.System);
 
     private static async Task<WatchUpdate> FirstAsync(IAsyncEnumerable<WatchUpdate> updates)
     {

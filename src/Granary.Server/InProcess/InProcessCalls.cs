@@ -2,15 +2,16 @@ using System.Runtime.CompilerServices;
 using Google.Protobuf;
 using Granary.Client;
 using Granary.Client.Connections;
-using Granary.Hosting.InCluster;
+using Granary.Hosting.InProcess;
 using Granary.Protos;
 using Grpc.Core;
 using Orleans.Runtime;
 
-namespace Granary.Server.InCluster;
+namespace Granary.Server.InProcess;
 
 /// <summary>The client's transport inside a server. It calls the in-process adapter.</summary>
-internal sealed class InClusterCalls(InClusterAdapter adapter, InClusterClientOptions options, TimeProvider time) : DirectCalls(options.CallTimeout, time)
+internal sealed class InProcessCalls(InProcessAdapter adapter, InClusterClientOptions options, TimeProvider time)
+    : DirectCalls(options.CallTimeout, time)
 {
     private readonly CallOrigin _origin = CallOrigin.InProcess(options.UserName);
 
@@ -32,7 +33,7 @@ internal sealed class InClusterCalls(InClusterAdapter adapter, InClusterClientOp
 
         // The caller's request context must not flow to the server or to other grains.
         RequestContext.Clear();
-        using var call = new InClusterCall(method.Grpc.FullName, _origin, requiresLeader: false, ends.Token, cancellationToken);
+        using var call = new InProcessCall(method.Grpc.FullName, _origin, requiresLeader: false, ends.Token, cancellationToken);
 
         // Copy a write: the store retains what it is given, and the caller still owns its arrays.
         return (TResponse)await adapter.Call(method.Kind == CallKind.Write ? Copy(request) : request, call).ConfigureAwait(false);
@@ -40,7 +41,7 @@ internal sealed class InClusterCalls(InClusterAdapter adapter, InClusterClientOp
 
     private async IAsyncEnumerable<T> Stream<T>(string method, IMessage request, Func<IMessage, T> convert, [EnumeratorCancellation] CancellationToken cancellationToken)
     {
-        var stream = new InClusterStream<T>(adapter, method, request, _origin, convert, cancellationToken);
+        var stream = new InProcessStream<T>(adapter, method, request, _origin, convert, cancellationToken);
         await using var _ = stream.ConfigureAwait(false);
         while (true)
         {

@@ -11,7 +11,7 @@ namespace Granary.Hosting.GrpcTransport;
 /// <param name="reservation">The response's reservation. Its encoded key-values, if any, are appended to the message that the library
 /// writes.</param>
 /// <param name="time">Measures how long the client takes to accept a flush.</param>
-internal sealed class HeldBody(IHttpResponseBodyFeature inner, ResponseReservation reservation, TimeProvider time)
+internal sealed class BufferedResponseBody(IHttpResponseBodyFeature inner, ResponseReservation reservation, TimeProvider time)
     : IHttpResponseBodyFeature
 {
     private readonly HoldingWriter _writer = new(inner.Writer, reservation.NewChunks());

@@ -3,10 +3,10 @@ using Google.Protobuf;
 using Granary.Protos;
 using Orleans.Runtime;
 
-namespace Granary.Hosting.InCluster;
+namespace Granary.Hosting.InProcess;
 
 /// <summary>A running call with one request and a stream of responses. Disposing of it cancels the call.</summary>
-internal sealed class InClusterStream<T> : IAsyncDisposable
+internal sealed class InProcessStream<T> : IAsyncDisposable
 {
     // The number of unread responses at which the service waits.
     private const int MaxUnreadResponses = 16;
@@ -15,12 +15,14 @@ internal sealed class InClusterStream<T> : IAsyncDisposable
     private readonly CancellationTokenSource _ends;
     private readonly Task _serving;
 
-    public InClusterStream(InClusterAdapter adapter, string method, IMessage request, CallOrigin origin, Func<IMessage, T> convert, CancellationToken cancellationToken)
+    public InProcessStream(
+        InProcessAdapter adapter, string method, IMessage request, CallOrigin origin, Func<IMessage, T> convert,
+        CancellationToken cancellationToken)
     {
         _ends = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
 
         // As over gRPC, a watch ends when its member loses the leader.
-        var call = new InClusterCall(method, origin, requiresLeader: request is WatchRequest, _ends.Token, _ends.Token);
+        var call = new InProcessCall(method, origin, requiresLeader: request is WatchRequest, _ends.Token, _ends.Token);
 
         // The service must not run in the turns of the calling grain, or with its request context.
         _serving = Task.Run(() => Serve(adapter, request, new ChannelResponses<T>(_responses.Writer, convert), call), CancellationToken.None);
@@ -37,7 +39,7 @@ internal sealed class InClusterStream<T> : IAsyncDisposable
     }
 
     // The call ends when the service returns, even if its remaining responses are never read.
-    private async Task Serve(InClusterAdapter adapter, IMessage request, ChannelResponses<T> responses, InClusterCall call)
+    private async Task Serve(InProcessAdapter adapter, IMessage request, ChannelResponses<T> responses, InProcessCall call)
     {
         RequestContext.Clear();
         try

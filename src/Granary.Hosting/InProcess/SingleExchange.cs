@@ -1,7 +1,7 @@
 using Google.Protobuf;
 using Granary.Api.Calls;
 
-namespace Granary.Hosting.InCluster;
+namespace Granary.Hosting.InProcess;
 
 /// <summary>The streams of a call that sends one request, and keeps the last response.</summary>
 internal sealed class SingleExchange(IMessage request) : IRequestStream<IMessage>, IResponseStream<IMessage>

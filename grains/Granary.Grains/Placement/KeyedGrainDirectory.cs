@@ -5,7 +5,7 @@ namespace Granary.Grains.Placement;
 
 /// <summary>A directory for grains whose silo follows from their key. It stores no registrations and makes no remote lookups.</summary>
 /// <param name="find">Returns a grain's silo, or null if it is currently unknown.</param>
-internal sealed class HomeDirectory(Func<GrainId, SiloAddress?> find) : IGrainDirectory
+internal sealed class KeyedGrainDirectory(Func<GrainId, SiloAddress?> find) : IGrainDirectory
 {
     /// <summary>The directory for grains with <see cref="LeaderPlacementAttribute"/>.</summary>
     public const string OfTerms = "granary-terms";

@@ -4,10 +4,10 @@ using Granary.Api.Pipeline;
 using Granary.Mvcc.Errors;
 using Grpc.Core;
 
-namespace Granary.Hosting.InCluster;
+namespace Granary.Hosting.InProcess;
 
 /// <summary>The in-process adapter of the request pipeline. Its failures are those that a gRPC client would see.</summary>
-internal sealed class InClusterAdapter(RpcMethods methods, RequestPipeline pipeline, LongRunningCalls longRunning) : IDisposable
+internal sealed class InProcessAdapter(RpcMethods methods, RequestPipeline pipeline, LongRunningCalls longRunning) : IDisposable
 {
     private volatile bool _isClosed;
 
@@ -16,7 +16,7 @@ internal sealed class InClusterAdapter(RpcMethods methods, RequestPipeline pipel
 
     /// <summary>Makes a call with one request and one response. The method may be a stream that responds once to each request.</summary>
     /// <exception cref="RpcException">The call has failed.</exception>
-    public async Task<IMessage> Call(IMessage request, InClusterCall call)
+    public async Task<IMessage> Call(IMessage request, InProcessCall call)
     {
         var method = MethodOf(call);
         if (method.Unary is not null)
@@ -32,7 +32,7 @@ internal sealed class InClusterAdapter(RpcMethods methods, RequestPipeline pipel
 
     /// <summary>Makes a call with one request and a stream of responses.</summary>
     /// <exception cref="RpcException">The call has failed.</exception>
-    public async Task Stream(IMessage request, IResponseStream<IMessage> responses, InClusterCall call)
+    public async Task Stream(IMessage request, IResponseStream<IMessage> responses, InProcessCall call)
     {
         var method = MethodOf(call);
         var serving = method.Duplex is null ? pipeline.ServerStream(method, request, responses, call) : pipeline.Duplex(method, new SingleExchange(request), responses, call);
@@ -65,7 +65,7 @@ internal sealed class InClusterAdapter(RpcMethods methods, RequestPipeline pipel
 
     private static RpcException AsRpc(EtcdError error) => new(new Status(error.Code, error.Text));
 
-    private RpcMethod MethodOf(InClusterCall call)
+    private RpcMethod MethodOf(InProcessCall call)
     {
         ObjectDisposedException.ThrowIf(_isClosed, typeof(GranaryServer));
         return methods[call.Method];

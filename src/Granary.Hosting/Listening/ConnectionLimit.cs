@@ -8,7 +8,7 @@ namespace Granary.Hosting.Listening;
 /// </summary>
 /// <param name="max">The maximum number of connections.</param>
 /// <param name="maxSilent">The maximum number of pending connections.</param>
-internal sealed class ConnectionBound(int max, int maxSilent)
+internal sealed class ConnectionLimit(int max, int maxSilent)
 {
     /// <summary>A server's limit on pending connections, each of which holds the state of a handshake.</summary>
     public const int MaxSilentConnections = 4096;
@@ -72,19 +72,19 @@ internal sealed class ConnectionBound(int max, int maxSilent)
     /// <summary>Marks a connection as established, because its client has sent data.</summary>
     public static void MarkEstablished(ConnectionContext connection) => connection.Features.Get<Slot>()!.MarkEstablished();
 
-    private sealed class Slot(ConnectionBound bound, LinkedListNode<ConnectionContext> silent)
+    private sealed class Slot(ConnectionLimit limit, LinkedListNode<ConnectionContext> silent)
     {
         private bool _isKnown;
 
         public void MarkEstablished()
         {
-            lock (bound._lock)
+            lock (limit._lock)
             {
                 // A connection that was closed in the meantime is no longer counted.
                 if (silent.List is not null)
                 {
-                    bound._silent.Remove(silent);
-                    bound._known++;
+                    limit._silent.Remove(silent);
+                    limit._known++;
                     _isKnown = true;
                 }
             }
@@ -92,15 +92,15 @@ internal sealed class ConnectionBound(int max, int maxSilent)
 
         public void Leave()
         {
-            lock (bound._lock)
+            lock (limit._lock)
             {
                 if (_isKnown)
                 {
-                    bound._known--;
+                    limit._known--;
                 }
                 else if (silent.List is not null)
                 {
-                    bound._silent.Remove(silent);
+                    limit._silent.Remove(silent);
                 }
             }
         }

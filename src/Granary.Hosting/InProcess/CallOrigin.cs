@@ -1,7 +1,7 @@
 using Granary.Mvcc.Auth;
 using Granary.Orleans.Client;
 
-namespace Granary.Hosting.InCluster;
+namespace Granary.Hosting.InProcess;
 
 /// <summary>The source of a call that needs no authentication.</summary>
 /// <param name="Caller">The identity under which the call is made.</param>

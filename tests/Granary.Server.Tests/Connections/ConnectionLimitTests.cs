@@ -11,7 +11,7 @@ using Microsoft.Extensions.DependencyInjection;
 namespace Granary.Server.Tests.Connections;
 
 /// <summary>At the connection limit, connections that have sent no data are closed first, and established ones stay.</summary>
-public sealed class ConnectionBoundTests
+public sealed class ConnectionLimitTests
 {
     private const int Most = 20;
 
@@ -23,7 +23,7 @@ public sealed class ConnectionBoundTests
         await using var server = await InProcessServer.Start(Stop, static options => options with { MaxConnections = Most });
         await Put(server);
         var silent = await Task.WhenAll(Enumerable.Range(0, 10 * Most).Select(_ => Connect(server)));
-        var bound = server.Services.GetRequiredService<ConnectionBound>();
+        var bound = server.Services.GetRequiredService<ConnectionLimit>();
         await Eventually.Holds("no more are left than there may be", () => Task.FromResult(bound.Refused >= 9 * Most && bound.Open <= Most), Generous, Stop);
 
         await Put(server);
@@ -59,13 +59,13 @@ public sealed class ConnectionBoundTests
     [Fact]
     public async Task The_oldest_silent_connection_is_closed_first()
     {
-        var bound = new ConnectionBound(100, maxSilent: 3);
+        var bound = new ConnectionLimit(100, maxSilent: 3);
         var connections = Enumerable.Range(0, 5).Select(static _ => new DefaultConnectionContext()).ToArray();
         var serving = connections[..4].Select(connection => bound.Serve(connection, Open)).ToList();
         await serving[0];
         Assert.Equal([true, false, false, false], connections[..4].Select(static connection => connection.ConnectionClosed.IsCancellationRequested));
 
-        ConnectionBound.MarkEstablished(connections[1]);
+        ConnectionLimit.MarkEstablished(connections[1]);
         serving.Add(bound.Serve(connections[4], Open));
         Assert.DoesNotContain(connections[1..], static connection => connection.ConnectionClosed.IsCancellationRequested);
         Assert.Equal((4, 1), (bound.Open, bound.Refused));

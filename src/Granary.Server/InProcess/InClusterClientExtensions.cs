@@ -1,6 +1,6 @@
 using Granary.Client;
-using Granary.Hosting.InCluster;
-using Granary.Server.InCluster;
+using Granary.Hosting.InProcess;
+using Granary.Server.InProcess;
 using Microsoft.Extensions.DependencyInjection.Extensions;
 using Microsoft.Extensions.Options;
 
@@ -18,7 +18,10 @@ public static class InClusterClientExtensions
         ArgumentNullException.ThrowIfNull(silo);
         silo.Services.Configure(configure ?? (static _ => { }));
         silo.Services.TryAddSingleton<IGranaryClient>(static services => new GranaryClient(
-            new InClusterCalls(services.GetRequiredService<InClusterAdapter>(), services.GetRequiredService<IOptions<InClusterClientOptions>>().Value, TimeProvider.System),
+            new InProcessCalls(
+                services.GetRequiredService<InProcessAdapter>(),
+                services.GetRequiredService<IOptions<InClusterClientOptions>>().Value,
+                TimeProvider.System),
             TimeProvider.System));
         return silo;
     }

@@ -13,8 +13,11 @@ using Grpc.Core;
 namespace Granary.Hosting.Http;
 
 /// <summary>Dispatches each request: gRPC by its content type, everything else by its path. A listener serves only the requests that it is meant for.</summary>
-internal sealed partial class HttpFront
+internal sealed partial class HttpDispatcher
 {
+    /// <summary>The released log category, by which operators may filter.</summary>
+    public const string LogCategory = "Granary.Hosting.Http.HttpFront";
+
     private readonly RequestDelegate _grpc;
     private readonly RequestDelegate _metrics;
     private readonly ILogger _logger;
@@ -31,7 +34,7 @@ internal sealed partial class HttpFront
     /// <param name="options">The server's settings.</param>
     /// <param name="isAuthEnabled">Reports whether authentication is enabled.</param>
     /// <param name="logger">Receives unexpected errors.</param>
-    public HttpFront(HttpHandlers handlers, HealthEndpoints health, ServerOptions options, Func<bool> isAuthEnabled, ILogger logger)
+    public HttpDispatcher(HttpHandlers handlers, HealthEndpoints health, ServerOptions options, Func<bool> isAuthEnabled, ILogger logger)
     {
         (_grpc, _metrics, _gateway, _plainKeys, _console) = handlers;
         _health = health;

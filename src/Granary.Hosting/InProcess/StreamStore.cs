@@ -8,7 +8,7 @@ using Granary.Streams.Registry;
 using Grpc.Core;
 using Orleans.Runtime;
 
-namespace Granary.Hosting.InCluster;
+namespace Granary.Hosting.InProcess;
 
 /// <summary>
 /// Executes the txns of the stream provider. They are the server's own, and bypass the request pipeline, which would reject them on a

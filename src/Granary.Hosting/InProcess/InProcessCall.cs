@@ -2,7 +2,7 @@ using System.Net;
 using Granary.Api.Calls;
 using Granary.Mvcc.Auth;
 
-namespace Granary.Hosting.InCluster;
+namespace Granary.Hosting.InProcess;
 
 /// <summary>The context of a call from a grain or service in this process, or from an Orleans client. It needs no authentication.</summary>
 /// <param name="method">The method's path.</param>
@@ -10,7 +10,9 @@ namespace Granary.Hosting.InCluster;
 /// <param name="requiresLeader">Whether the call fails while there is no leader.</param>
 /// <param name="ended">Canceled at the deadline, or with <paramref name="canceled"/>.</param>
 /// <param name="canceled">The caller's own token.</param>
-internal sealed class InClusterCall(string method, CallOrigin origin, bool requiresLeader, CancellationToken ended, CancellationToken canceled) : CallContext(method), IDisposable
+internal sealed class InProcessCall(
+    string method, CallOrigin origin, bool requiresLeader, CancellationToken ended, CancellationToken canceled)
+    : CallContext(method), IDisposable
 {
     private List<IDisposable>? _held;
 
