@@ -1,3 +1,5 @@
+using Granary.Replication.Engines;
+
 namespace Granary.Replication.Postgres;
 
 /// <summary>The settings of the PostgreSQL engine.</summary>

@@ -98,7 +98,7 @@ public sealed class GranaryHost : IAsyncDisposable
         try
         {
             SettingsReader.CheckNames(settings.Keys);
-            var options = SettingsReader.Read(
+            var options = ServerSettings.Read(
                 settings, configFile: null, new Dictionary<string, string>(), static what => throw new SettingsException(what));
             return options.Raft.IsWitness
                 ? throw new SettingsException("a witness has no silo: run it with the granary command")

@@ -1,9 +1,8 @@
 using System.Net.Security;
 using System.Security.Authentication;
-using Granary.Api.Identity;
 using Granary.Backup.Targets;
-using Granary.Grains.Maintenance;
-using Granary.Replication.Postgres;
+using Granary.Mvcc.Policies;
+using Granary.Replication.Engines;
 using Granary.Storage.Stores.Rocks;
 
 namespace Granary.Settings;
@@ -372,7 +371,7 @@ internal static class Flags
 
     // As in etcd, a cost outside bcrypt's range selects the default.
     private static int BcryptCost(string text) =>
-        FlagValues.Long(text) is >= Passwords.LeastCost and <= Passwords.MaxCost and var cost ? (int)cost : Passwords.DefaultCost;
+        FlagValues.Long(text) is >= 4 and <= 31 and var cost ? (int)cost : ServerOptions.DefaultBcryptCost;
 
     /// <summary>Interprets the retention according to the mode.</summary>
     /// <exception cref="FormatException">The retention is invalid.</exception>

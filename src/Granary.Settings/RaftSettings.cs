@@ -1,9 +1,8 @@
-using Granary.Replication.Raft.Startup;
-using Founders = Granary.Replication.Raft.Startup.InitialCluster;
+using Founders = Granary.Replication.Engines.InitialCluster;
 
 namespace Granary.Settings;
 
-/// <summary>The flags of the Raft engine. <see cref="RaftEngineOptions"/> describes them.</summary>
+/// <summary>The flags of the Raft engine. The engine's <c>RaftEngineOptions</c> describes them.</summary>
 internal sealed record RaftSettings
 {
     /// <summary>The text of the flag. It is parsed only for this engine, because the others ignore it.</summary>
@@ -27,7 +26,7 @@ internal sealed record RaftSettings
     public long TransferLogBytes => 4 * Math.Max(LogBytes, DefaultLogBytes);
 
     // Four times as much must not exceed a third of the heap.
-    private static long DefaultLogBytes => Math.Min(RaftEngineOptions.DefaultLogBytes, GC.GetGCMemoryInfo().TotalAvailableMemoryBytes / 12);
+    private static long DefaultLogBytes => Math.Min(64 << 20, GC.GetGCMemoryInfo().TotalAvailableMemoryBytes / 12);
 
     public long? WitnessLogBytes { get; init; }
 

@@ -1,10 +1,6 @@
-using Granary.Api;
-using Granary.Api.Identity;
 using Granary.Backup.Uploading;
-using Granary.Grains.KeyRanges;
-using Granary.Grains.Maintenance;
+using Granary.Mvcc.Policies;
 using Granary.Replication.Engines;
-using Granary.Replication.Postgres;
 using Granary.Storage.Stores.Rocks;
 
 namespace Granary.Settings;
@@ -12,6 +8,8 @@ namespace Granary.Settings;
 /// <summary>How one Granary server runs. Made by <see cref="Flags"/> from flags, environment or a file; already validated.</summary>
 internal sealed record ServerOptions
 {
+    public const int DefaultBcryptCost = 10;
+
     public string Name { get; init; } = "default";
 
     public string? DataDirectory { get; init; }
@@ -19,13 +17,15 @@ internal sealed record ServerOptions
     public Engine Engine { get; init; } = Engine.Embedded;
 
     /// <summary>The database settings for <see cref="Engine.Postgres"/>.</summary>
-    public PostgresOptions Postgres { get; init; } = new() { ConnectionString = "" };
+    public PostgresSettings Postgres { get; init; } = new();
 
     /// <summary>The settings for <see cref="Engine.Raft"/>.</summary>
     public RaftSettings Raft { get; init; } = new();
 
     /// <summary>Whether the engine replicates the log among several members.</summary>
     public bool IsCluster => Engine is Engine.Postgres or Engine.Raft;
+
+    internal bool HasDataDirectory => Engine != Engine.Memory;
 
     public ClusterTimes Times { get; init; } = new();
 
@@ -177,7 +177,7 @@ internal sealed record ServerOptions
     public TimeSpan AuthTokenTtl { get; init; } = TimeSpan.FromMinutes(5);
 
     /// <summary>The bcrypt cost of new password hashes. Each increment doubles the hashing time.</summary>
-    public int BcryptCost { get; init; } = Passwords.DefaultCost;
+    public int BcryptCost { get; init; } = DefaultBcryptCost;
 
     /// <summary>Where writes, logins and denied calls are recorded: a file or stderr; null disables the audit log.</summary>
     public string? AuditLog { get; init; }
@@ -202,27 +202,4 @@ internal sealed record ServerOptions
     public TracingOptions? Tracing { get; init; }
 
     public string EffectiveDataDirectory => DataDirectory ?? Name + ".granary";
-
-    /// <summary>The settings of the request pipeline and the services.</summary>
-    public ApiOptions Api => new()
-    {
-        Name = Name,
-        AdvertisedPeerUrls = AdvertisedPeerUrls,
-        AdvertiseClientUrls = AdvertiseClientUrls,
-        Time = Time,
-        WriteTimeout = Times.RequestTimeout,
-        MaxRequestBytes = MaxRequestBytes,
-        MaxTxnOps = MaxTxnOps,
-        QuotaBackendBytes = QuotaBackendBytes,
-        MaxLearners = MaxLearners,
-        IsReadReplica = Raft.IsReadReplica,
-        HoldsUpgrade = HoldsUpgrade && Engine != Engine.Memory,
-        WatchProgressNotifyInterval = WatchProgressNotifyInterval,
-        WatchStreamBufferBytes = WatchStreamBufferBytes,
-        WarningApplyDuration = WarningApplyDuration,
-        WarningUnaryRequestDuration = WarningUnaryRequestDuration,
-        ExtensiveMetrics = ExtensiveMetrics,
-        BcryptCost = BcryptCost,
-        TracesKeys = Tracing?.IncludesKeys is true,
-    };
 }

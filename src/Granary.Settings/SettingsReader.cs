@@ -1,6 +1,5 @@
 using System.Collections;
 using Granary.Replication.Engines;
-using Granary.Replication.Postgres.ConnectionStrings;
 
 namespace Granary.Settings;
 
@@ -20,17 +19,19 @@ internal static class SettingsReader
     /// <param name="flags">Flags as given, by name.</param>
     /// <param name="configFile">The file, if one was named by flag.</param>
     /// <param name="environment">The environment's variables.</param>
+    /// <param name="parser">Parses the connection string.</param>
     /// <param name="warn">Receives warnings about settings that are ignored.</param>
     /// <exception cref="SettingsException">A setting cannot be used.</exception>
     public static ServerOptions Read(
-        IReadOnlyDictionary<string, string> flags, string? configFile, IDictionary environment, Action<string> warn)
+        IReadOnlyDictionary<string, string> flags, string? configFile, IDictionary environment, IConnectionStringParser parser,
+        Action<string> warn)
     {
         configFile ??= SettingSources.NamedIn(environment, SettingSources.ConfigFileVariable);
 
         // Defer the warnings, so that an invalid setting produces only its one error line.
         var warnings = new List<string>();
         var values = configFile is null ? SettingSources.FromFlagsAndEnvironment(flags, environment, warnings.Add) : SettingSources.FromFile(configFile, flags, warnings.Add);
-        var options = Apply(values, environment, warnings.Add);
+        var options = Apply(values, environment, parser, warnings.Add);
         warnings.ForEach(warn);
         return options;
     }
@@ -77,7 +78,7 @@ internal static class SettingsReader
         }
     }
 
-    private static ServerOptions Apply(List<Setting> settings, IDictionary environment, Action<string> warn)
+    private static ServerOptions Apply(List<Setting> settings, IDictionary environment, IConnectionStringParser parser, Action<string> warn)
     {
         var options = new ServerOptions();
         foreach (var setting in settings)
@@ -88,7 +89,9 @@ internal static class SettingsReader
             }
             catch (FormatException exception)
             {
-                var problem = PostgresConnectionString.MayContainPassword(setting.Value) ? "the value is invalid, and is not shown because it may contain a password" : exception.Message;
+                var problem = parser.MayContainPassword(setting.Value)
+                    ? "the value is invalid, and is not shown because it may contain a password"
+                    : exception.Message;
                 throw new SettingsException($"{setting.Source}: {problem}");
             }
         }
@@ -120,7 +123,7 @@ internal static class SettingsReader
         ];
         options = options with { Advisories = advisories };
         options = EngineChoice.BySettings(options, settings, warn);
-        options = WithPostgres(options, environment);
+        options = WithPostgres(options, environment, parser);
         CheckTimes(options.Times);
         BackupSettings.Check(options, settings, warn);
         try
@@ -136,10 +139,10 @@ internal static class SettingsReader
         return traces is not null && FlagValues.Bool(traces.Value) ? options : options with { Tracing = null };
     }
 
-    private static ServerOptions WithPostgres(ServerOptions options, IDictionary environment)
+    private static ServerOptions WithPostgres(ServerOptions options, IDictionary environment, IConnectionStringParser parser)
     {
         var postgres = options.Postgres;
-        if (options.Engine == Engine.Postgres && postgres.ConnectionString.Length == 0 && !PostgresConnectionString.IsIn(environment))
+        if (options.Engine == Engine.Postgres && postgres.ConnectionString.Length == 0 && !parser.IsIn(environment))
         {
             throw new SettingsException("--engine=postgres needs the connection string of the database: set --postgres, GRANARY_POSTGRES, postgres in the configuration file, or PGHOST and the other PG* variables");
         }
@@ -151,7 +154,7 @@ internal static class SettingsReader
 
         try
         {
-            var connectionString = options.Engine == Engine.Postgres ? PostgresConnectionString.Normalize(postgres.ConnectionString, environment) : "";
+            var connectionString = options.Engine == Engine.Postgres ? parser.Normalize(postgres.ConnectionString, environment) : "";
             return options with { Postgres = postgres with { ConnectionString = connectionString } };
         }
         catch (FormatException exception)

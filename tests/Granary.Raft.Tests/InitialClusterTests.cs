@@ -1,4 +1,4 @@
-using Granary.Replication.Raft.Startup;
+using Granary.Replication.Engines;
 
 namespace Granary.Raft.Tests;
 

@@ -3,6 +3,7 @@ using Granary.Grains.Usage;
 using Granary.Mvcc.Auth;
 using Granary.Mvcc.Errors;
 using Granary.Mvcc.Keys;
+using Granary.Mvcc.Policies;
 using Granary.Replication.Roles;
 using Granary.Storage.Replicas;
 using Microsoft.Extensions.Hosting;

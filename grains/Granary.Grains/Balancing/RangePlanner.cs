@@ -1,7 +1,7 @@
 using Google.Protobuf;
-using Granary.Grains.KeyRanges;
 using Granary.Grains.Usage;
 using Granary.Mvcc.Keys;
+using Granary.Mvcc.Policies;
 using Granary.Storage.Replicas;
 
 namespace Granary.Grains.Balancing;

@@ -1,4 +1,4 @@
-using Granary.Grains.Maintenance;
+using Granary.Mvcc.Policies;
 
 namespace Granary.Grains.KeyRanges;
 

@@ -1,6 +1,7 @@
 using Granary.Grains.KeyRanges;
 using Granary.Mvcc.Auth;
 using Granary.Mvcc.Errors;
+using Granary.Mvcc.Policies;
 using Granary.Protos;
 using Granary.Replication.Roles;
 using Granary.Storage.Replicas;

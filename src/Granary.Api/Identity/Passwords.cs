@@ -13,9 +13,6 @@ namespace Granary.Api.Identity;
 /// <param name="cost">The bcrypt cost of new hashes; each increment doubles the time.</param>
 internal sealed class Passwords(int cost) : IDisposable
 {
-    /// <summary>The minimum, maximum and default cost of new hashes.</summary>
-    public const int LeastCost = 4, MaxCost = 31, DefaultCost = 10;
-
     private const int MaxBytes = 72;
     private const int MaxWaiting = 1000;
 

@@ -40,6 +40,7 @@ internal sealed class SimpleTokens(TimeSpan timeToLive, TimeProvider time) : ITo
         }
     }
 
+    /// <summary>The session that other members need in order to accept a token issued here.</summary>
     public Session? Share(string token, long index) => _sessions.TryGetValue(token, out var held)
         ? new Session(token, held.Caller.User!, held.Password, held.EnabledAt, index) : null;
 

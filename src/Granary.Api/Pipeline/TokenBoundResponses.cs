@@ -1,6 +1,7 @@
 using Google.Protobuf;
 using Granary.Api.Calls;
 using Granary.Api.Identity;
+using Granary.Mvcc.Auth;
 using Granary.Mvcc.Errors;
 using Granary.Protos;
 

@@ -10,6 +10,7 @@ using Granary.Api.Routing;
 using Granary.Api.Services;
 using Granary.Api.Usage;
 using Granary.Grains.Replication;
+using Granary.Mvcc.Auth;
 
 namespace Granary.Api.Registration;
 

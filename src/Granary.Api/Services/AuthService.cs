@@ -127,7 +127,7 @@ internal sealed class AuthService(
             if (FindUser(state.Auth, request.Name) is { } now && now.Password == user!.Password)
             {
                 var token = tokens.Assign(state.Auth, now, state.AppliedIndex);
-                if (tokens.Share(token, state.AppliedIndex) is { } session)
+                if (tokens is SimpleTokens simple && simple.Share(token, state.AppliedIndex) is { } session)
                 {
                     await sharing.Share(session);
                 }

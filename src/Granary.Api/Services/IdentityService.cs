@@ -1,6 +1,7 @@
 using Granary.Api.Calls;
 using Granary.Api.Identity;
 using Granary.Api.Routing;
+using Granary.Mvcc.Auth;
 using Granary.Mvcc.Errors;
 using Granary.Protos.Admin;
 using Granary.Storage.Replicas;

@@ -1,6 +1,6 @@
 using System.Text.Json.Nodes;
 using Granary.Api;
-using Granary.Api.Identity;
+using Granary.Mvcc.Auth;
 
 namespace Granary.WebConsole;
 

@@ -56,7 +56,15 @@ internal sealed partial class PostgresModule(ServerContext server) : ClusterModu
     {
         var disk = LockReplica(resources, directory, cancellationToken);
         var tls = SiloTls.Load(Options.ListenPeerUrls[0], Options, Loggers);
-        var settings = Options.Postgres with { FailsOverGrains = Server.FailsOverGrains, HoldsUpgrade = Options.HoldsUpgrade };
+        var settings = new PostgresOptions
+        {
+            ConnectionString = Options.Postgres.ConnectionString,
+            Schema = Options.Postgres.Schema,
+            SnapshotBytes = Options.Postgres.SnapshotBytes,
+            WaivedChecks = Options.Postgres.WaivedChecks,
+            FailsOverGrains = Server.FailsOverGrains,
+            HoldsUpgrade = Options.HoldsUpgrade,
+        };
         var engine = resources.Add(new PostgresEngine(settings, Options.Times, Loggers, cancellationToken));
         engine.Seed(disk.OpenStore(), fromScratch, cancellationToken);
         directory.MarkSharedLog();

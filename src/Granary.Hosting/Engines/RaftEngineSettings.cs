@@ -1,4 +1,5 @@
 using Granary.Api;
+using Granary.Replication.Engines;
 using Granary.Replication.Raft.Startup;
 using Granary.Settings;
 

@@ -39,7 +39,7 @@ internal sealed class GrpcEndpoint
             endpoint => (endpoint, HandlerOf(endpoint.RoutePattern.RawText!, methods, pipeline)));
     }
 
-    public static void Register(IServiceCollection services, ServerOptions options)
+    public static void Register(IServiceCollection services, int maxMessageBytes)
     {
         services.AddSingleton<GrpcEndpoint>();
         services.AddSingleton<GrpcAdapter>();
@@ -48,7 +48,7 @@ internal sealed class GrpcEndpoint
         services.AddSingleton(static _ => new ReflectionV1ServiceImpl(EtcdServices.All));
         services.AddGrpc(grpc =>
         {
-            grpc.MaxReceiveMessageSize = options.Api.MaxMessageBytes;
+            grpc.MaxReceiveMessageSize = maxMessageBytes;
             grpc.MaxSendMessageSize = null;
             grpc.EnableDetailedErrors = false;
 

@@ -87,7 +87,8 @@ internal sealed class SiloTls(PeerTls tls, RegisteredPeers? peers)
             RemoteCertificateValidation = (certificate, sent, errors) =>
             {
                 var unnamed = errors.HasFlag(SslPolicyErrors.RemoteCertificateNameMismatch) ? remote : null;
-                return tls.Accepts(remote, certificate, sent, named => peers?.AddressError(named, unnamed), peers);
+                return tls.Accepts(
+                    remote, certificate, sent, named => peers?.AddressError(named, unnamed), signed => peers?.SelfSignedError(signed));
             },
         };
     }

@@ -16,7 +16,9 @@ using Granary.Hosting.Logging;
 using Granary.Hosting.Membership;
 using Granary.Hosting.Metrics;
 using Granary.Hosting.OrleansClients;
+using Granary.Hosting.Stores;
 using Granary.Hosting.Tracing;
+using Granary.Mvcc.Auth;
 using Granary.Security.Jwt;
 using Granary.Security.Oidc;
 using Granary.Security.Tls;
@@ -97,8 +99,8 @@ internal static class WebComposition
         builder.Services.AddSingleton<HealthEndpoints>();
         builder.Services.AddSingleton<GatewayEndpoint>();
         builder.Services.AddSingleton<PlainKeysEndpoint>();
-        builder.Services.AddGranaryApi(options.Api);
-        GrpcEndpoint.Register(builder.Services, options);
+        builder.Services.AddGranaryApi(ApiSettings.Of(options));
+        GrpcEndpoint.Register(builder.Services, ApiSettings.Of(options).MaxMessageBytes);
         builder.Services.AddGranaryTracing(options.Tracing);
         return builder;
     }

@@ -5,7 +5,7 @@ using System.Net;
 using System.Net.Sockets;
 using System.Security.Authentication;
 using Google.Protobuf;
-using Granary.Replication.Raft.Startup;
+using Granary.Replication.Engines;
 using Granary.Replication.Raft.Wire;
 
 namespace Granary.Replication.Raft.Network;

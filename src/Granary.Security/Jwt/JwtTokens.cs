@@ -1,6 +1,4 @@
 using System.Collections.Concurrent;
-using Granary.Api.Identity;
-using Granary.Grains.Identity;
 using Granary.Mvcc.Auth;
 using Granary.Mvcc.Errors;
 using Granary.Protos;
@@ -56,9 +54,6 @@ internal sealed partial class JwtTokens : ITokens
     }
 
     public string Assign(AuthState auth, User user, long index) => Sign(user.Name.ToStringUtf8(), auth.Revision);
-
-    // Every member that has the key can verify the token.
-    public Session? Share(string token, long index) => null;
 
     public Caller? Find(AuthState auth, string token)
     {

@@ -1,6 +1,5 @@
 using System.Threading.Channels;
-using Granary.Api.Calls;
-using Granary.Api.Identity;
+using Granary.Mvcc.Auth;
 using Granary.Mvcc.Errors;
 using Granary.Settings;
 using Grpc.Core;

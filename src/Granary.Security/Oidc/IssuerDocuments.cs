@@ -3,8 +3,8 @@ using System.Net.Http.Headers;
 using System.Net.Security;
 using System.Security.Cryptography.X509Certificates;
 using System.Text.Json;
-using Granary.Client.Connections;
 using Granary.Security.Tls;
+using Granary.Security.Trust;
 using Granary.Settings;
 
 namespace Granary.Security.Oidc;

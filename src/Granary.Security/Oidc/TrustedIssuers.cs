@@ -2,13 +2,11 @@ using System.Buffers;
 using System.Buffers.Text;
 using System.Globalization;
 using System.Text.Json;
-using Granary.Api.Calls;
-using Granary.Api.Identity;
 using Granary.Mvcc.Auth;
 using Granary.Settings;
 using Microsoft.IdentityModel.JsonWebTokens;
 using Microsoft.IdentityModel.Tokens;
-using static Granary.Api.Calls.TokenVerdict;
+using static Granary.Mvcc.Auth.TokenVerdict;
 
 namespace Granary.Security.Oidc;
 

@@ -1,5 +1,5 @@
 using System.Security.Cryptography.X509Certificates;
-using Granary.Client.Connections;
+using Granary.Security.Trust;
 using Granary.Settings;
 
 namespace Granary.Security.Tls;

@@ -1,8 +1,8 @@
 using System.Net;
 using System.Net.Security;
 using System.Security.Cryptography.X509Certificates;
-using Granary.Client.Connections;
-using Granary.Replication.Raft.Startup;
+using Granary.Replication.Engines;
+using Granary.Security.Trust;
 using Granary.Settings;
 
 namespace Granary.Security.Tls;
@@ -82,14 +82,14 @@ internal sealed partial class PeerTls : IPeerSecurity
 
     /// <summary>Verifies another member's certificate, and logs a rejection.</summary>
     /// <param name="nameError">Checks the names in a certificate that a CA has signed.</param>
-    /// <param name="registry">Checks a self-signed certificate. Without it, any is accepted.</param>
+    /// <param name="selfSignedError">Checks a self-signed certificate. Without it, any is accepted.</param>
     public bool Accepts(
         IPEndPoint? remote, X509Certificate2? certificate, X509Chain? sent, Func<X509Certificate2, string?> nameError,
-        RegisteredPeers? registry = null)
+        Func<X509Certificate2, string?>? selfSignedError = null)
     {
         var attempt = new HandshakeAttempt(remote);
         var error = certificate is null ? "the member sent no certificate"
-            : IsSelfSigned ? registry?.SelfSignedError(certificate)
+            : IsSelfSigned ? selfSignedError?.Invoke(certificate)
             : Error(certificate, sent) ?? (_options.AllowedHostnames is not { Count: > 0 } allowed ? nameError(certificate)
                 : ClientCertificates.IsForOneOf(certificate, allowed) ? null
                 : $"it is valid for none of {string.Join(", ", allowed)}");

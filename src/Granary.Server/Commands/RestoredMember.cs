@@ -1,5 +1,5 @@
 using System.CommandLine;
-using Granary.Replication.Raft.Startup;
+using Granary.Replication.Engines;
 using Granary.Settings;
 
 namespace Granary.Server.Commands;

@@ -83,7 +83,7 @@ internal static class ServeCommand
         standardError.ReportCrashes();
         try
         {
-            var options = SettingsReader.Read(flags, configFile, Environment.GetEnvironmentVariables(), standardError.Warn);
+            var options = ServerSettings.Read(flags, configFile, Environment.GetEnvironmentVariables(), standardError.Warn);
             await ServerProcess.Run(options, cancellationToken, configureSilo);
             return 0;
         }

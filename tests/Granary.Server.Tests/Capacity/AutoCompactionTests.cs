@@ -1,5 +1,6 @@
 using Google.Protobuf;
 using Granary.Grains.Maintenance;
+using Granary.Mvcc.Policies;
 using Granary.Protos;
 using Granary.Replication.Roles;
 using Granary.TestSupport;

@@ -1,6 +1,6 @@
 using Google.Protobuf;
 using Granary.Api.Pipeline;
-using Granary.Api.Routing;
+using Granary.Hosting;
 using Granary.Mvcc.Errors;
 using Granary.Protos;
 using Granary.Settings;
@@ -115,7 +115,7 @@ public sealed class QuotaTests
     [InlineData("0", false)]
     public async Task A_negative_quota_admits_more_than_the_default_quota_does(string flag, bool isAdmitted)
     {
-        var read = SettingsReader.Read(new Dictionary<string, string> { ["quota-backend-bytes"] = flag }, configFile: null,
+        var read = ServerSettings.Read(new Dictionary<string, string> { ["quota-backend-bytes"] = flag }, configFile: null,
             new Dictionary<string, string>(), Assert.Fail);
         await using var server = await InProcessServer.Start(Stop, options => options with { QuotaBackendBytes = read.QuotaBackendBytes });
         for (var i = 0; i < 10; i++)

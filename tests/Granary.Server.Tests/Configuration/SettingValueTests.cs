@@ -1,5 +1,6 @@
 using System.Text;
-using Granary.Replication.Postgres;
+using Granary.Hosting;
+using Granary.Replication.Engines;
 using Granary.Settings;
 using Granary.TestSupport;
 using Microsoft.Extensions.Logging;
@@ -81,7 +82,7 @@ public sealed class SettingValueTests : IDisposable
     {
         File.WriteAllText(_file, "name: one\r\nmax-txn-ops: 7\r\n", Encoding.Unicode);
         Assert.Equal(
-            7, SettingsReader.Read(new Dictionary<string, string>(), _file, new Dictionary<string, string>(), _warnings.Add).MaxTxnOps);
+            7, ServerSettings.Read(new Dictionary<string, string>(), _file, new Dictionary<string, string>(), _warnings.Add).MaxTxnOps);
     }
 
     [Theory]
@@ -134,6 +135,6 @@ public sealed class SettingValueTests : IDisposable
     private ServerOptions Read(string yaml)
     {
         File.WriteAllText(_file, yaml);
-        return SettingsReader.Read(new Dictionary<string, string>(), _file, new Dictionary<string, string>(), _warnings.Add);
+        return ServerSettings.Read(new Dictionary<string, string>(), _file, new Dictionary<string, string>(), _warnings.Add);
     }
 }

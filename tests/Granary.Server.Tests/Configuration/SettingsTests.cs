@@ -1,5 +1,6 @@
 using System.Net.Security;
 using System.Text.RegularExpressions;
+using Granary.Hosting;
 using Granary.Settings;
 using Granary.TestSupport;
 
@@ -70,7 +71,7 @@ public sealed partial class SettingsTests : IDisposable
     [InlineData("enable-grpc-gateway")]
     public void The_grain_dashboard_without_the_console_is_refused(string needed)
     {
-        var refused = Assert.Throws<SettingsException>(() => SettingsReader.Read(
+        var refused = Assert.Throws<SettingsException>(() => ServerSettings.Read(
             new Dictionary<string, string> { ["enable-grain-dashboard"] = "true", [needed] = "false" }, null, new Dictionary<string, string>(), static _ => { }));
         Assert.Contains(needed, refused.Message, StringComparison.Ordinal);
     }
@@ -149,14 +150,14 @@ public sealed partial class SettingsTests : IDisposable
             ["initial-cluster"] = "one=http://10.0.0.1:2380,two=http://10.0.0.2:2380",
             ["initial-cluster-state"] = "existing",
         };
-        Assert.Equal(Engine.Postgres, SettingsReader.Read(settings, null, new Dictionary<string, string>(), static _ => { }).Engine);
+        Assert.Equal(Engine.Postgres, ServerSettings.Read(settings, null, new Dictionary<string, string>(), static _ => { }).Engine);
 
         File.WriteAllLines(_file, settings.Select(static setting => $"{setting.Key}: '{setting.Value}'").Reverse());
         Assert.Equal(Engine.Postgres,
-            SettingsReader.Read(new Dictionary<string, string>(), _file, new Dictionary<string, string>(), static _ => { }).Engine);
+            ServerSettings.Read(new Dictionary<string, string>(), _file, new Dictionary<string, string>(), static _ => { }).Engine);
 
         settings["initial-cluster-state"] = "other";
-        Assert.Throws<SettingsException>(() => SettingsReader.Read(settings, null, new Dictionary<string, string>(), static _ => { }));
+        Assert.Throws<SettingsException>(() => ServerSettings.Read(settings, null, new Dictionary<string, string>(), static _ => { }));
     }
 
     [Theory]
@@ -232,7 +233,7 @@ public sealed partial class SettingsTests : IDisposable
 
     [Fact]
     public void A_flag_without_effect_and_its_environment_variable_together_are_an_error_as_well() =>
-        Assert.Throws<SettingsException>(() => SettingsReader.Read(
+        Assert.Throws<SettingsException>(() => ServerSettings.Read(
         new Dictionary<string, string> { ["snapshot-count"] = "1" }, null, new Dictionary<string, string> { ["ETCD_SNAPSHOT_COUNT"] = "1" }, static _ => { }));
 
     [Fact]
@@ -296,7 +297,7 @@ public sealed partial class SettingsTests : IDisposable
             ["experimental-initial-corrupt-check"] = "true",
             ["snapshot-count"] = "10000",
         };
-        var options = SettingsReader.Read(flags, null, new Dictionary<string, string>(), warnings.Add);
+        var options = ServerSettings.Read(flags, null, new Dictionary<string, string>(), warnings.Add);
         Assert.Equal(["--snapshot-count"], warnings.Select(static warning => warning.Split(' ')[0]));
         Assert.Equal((Engine.Embedded, flags["peer-cert-file"]), (options.Engine, options.PeerTls.CertificateFile));
     }
@@ -317,9 +318,9 @@ public sealed partial class SettingsTests : IDisposable
         return source switch
         {
             Source.Flag =>
-                (SettingsReader.Read(
+                (ServerSettings.Read(
                     new Dictionary<string, string> { [name] = value }, null, new Dictionary<string, string>(), warnings.Add), warnings),
-            Source.Environment => (SettingsReader.Read(
+            Source.Environment => (ServerSettings.Read(
                 new Dictionary<string, string>(), null, new Dictionary<string, string> { [Flag.VariableOf("ETCD_", name)] = value }, warnings.Add), warnings),
             _ => ReadFile($"{name}: '{value}'"),
         };
@@ -350,7 +351,7 @@ public sealed partial class SettingsTests : IDisposable
     {
         var warnings = new List<string>();
         File.WriteAllText(_file, yaml);
-        return (SettingsReader.Read(new Dictionary<string, string>(), _file, new Dictionary<string, string>(), warnings.Add), warnings);
+        return (ServerSettings.Read(new Dictionary<string, string>(), _file, new Dictionary<string, string>(), warnings.Add), warnings);
     }
 
     [GeneratedRegex("^ +--([a-z0-9-]+)", RegexOptions.Multiline)]

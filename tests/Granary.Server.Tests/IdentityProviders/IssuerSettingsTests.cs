@@ -1,5 +1,6 @@
 using System.Collections;
 using System.Text;
+using Granary.Hosting;
 using Granary.Security.Oidc;
 using Granary.Settings;
 using Microsoft.Extensions.Logging.Abstractions;
@@ -73,5 +74,5 @@ public sealed class IssuerSettingsTests : IDisposable
     }
 
     private static IReadOnlyList<IssuerOptions> Read(Dictionary<string, string> flags, string? file = null) =>
-        SettingsReader.Read(flags, file, new Hashtable(), static warning => Assert.Fail(warning)).Issuers;
+        ServerSettings.Read(flags, file, new Hashtable(), static warning => Assert.Fail(warning)).Issuers;
 }

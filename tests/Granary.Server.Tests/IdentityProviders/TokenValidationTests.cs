@@ -4,7 +4,7 @@ using System.Net;
 using System.Security.Cryptography;
 using System.Text;
 using System.Text.Json.Nodes;
-using Granary.Api.Calls;
+using Granary.Mvcc.Auth;
 using Granary.Protos;
 using Granary.Security.Oidc;
 using Granary.Settings;

@@ -5,6 +5,7 @@ using Granary.Grains.Balancing;
 using Granary.Grains.KeyRanges;
 using Granary.Grains.Usage;
 using Granary.Model;
+using Granary.Mvcc.Policies;
 using Granary.Protos;
 using Granary.TestSupport;
 using Grpc.Core;

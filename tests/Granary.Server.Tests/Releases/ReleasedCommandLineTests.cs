@@ -2,6 +2,7 @@ using System.CommandLine;
 using System.CommandLine.Parsing;
 using System.Text.Json;
 using System.Text.Json.Serialization;
+using Granary.Hosting;
 using Granary.Server.Commands;
 using Granary.Settings;
 
@@ -97,7 +98,7 @@ public sealed class ReleasedCommandLineTests : IDisposable
     private static string Options(string[] arguments, Dictionary<string, string>? environment = null)
     {
         var (flags, configFile) = ServeCommand.FlagsOf(Parse(arguments));
-        return JsonSerializer.Serialize(SettingsReader.Read(flags, configFile, environment ?? [], warn: static _ => { }), Json);
+        return JsonSerializer.Serialize(ServerSettings.Read(flags, configFile, environment ?? [], warn: static _ => { }), Json);
     }
 
     private static ParseResult Parse(string[] arguments)

@@ -1,9 +1,7 @@
-using Granary.Api.Calls;
-
-namespace Granary.Api.Identity;
+namespace Granary.Mvcc.Auth;
 
 /// <summary>The trusted issuers. The host registers this service only if there are any.</summary>
-internal interface IIdentityProviders
+public interface IIdentityProviders
 {
     /// <summary>The issuers through which the console offers a sign-in.</summary>
     IReadOnlyList<SignInProvider> SignInProviders { get; }

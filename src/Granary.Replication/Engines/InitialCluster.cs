@@ -1,11 +1,4 @@
-using System.Buffers.Binary;
-using System.Diagnostics.CodeAnalysis;
-using System.Security.Cryptography;
-using System.Text;
-using Granary.Replication.Engines;
-using Granary.Replication.Raft.Wire;
-
-namespace Granary.Replication.Raft.Startup;
+namespace Granary.Replication.Engines;
 
 /// <summary>The founding members of a cluster. Every founder derives the same IDs from them, in the way that etcd does.</summary>
 /// <param name="Members">Each member's name and peer URLs.</param>
@@ -38,20 +31,5 @@ public sealed record InitialCluster(IReadOnlyList<(string Name, IReadOnlyList<st
         _ => null,
     };
 
-    internal ulong IdOf(string name) => IdOf(UrlsOf(name));
-
-    internal IReadOnlyList<string> UrlsOf(string name) => Members.First(member => member.Name == name).Urls;
-
-    /// <param name="origin">The fingerprint of the initial data, or 0 for none. It is a part of the cluster ID, so founders with different data reject each other.</param>
-    internal ClusterState StateOf(ulong origin)
-    {
-        var rows = Members.Select(member => new MemberRow { Id = IdOf(member.Urls), Name = member.Name, PeerUrls = { member.Urls } }).OrderBy(static row => row.Id).ToList();
-        var ids = rows.Select(static row => row.Id).Concat(origin == 0 ? [] : [origin]).SelectMany(static id => BitConverter.GetBytes(id).Reverse());
-        return new ClusterState { ClusterId = Hash([.. ids]), Sequence = 1, HasOrigin = origin != 0, Version = ClusterVersion.First, Members = { rows } };
-    }
-
-    [SuppressMessage("Security", "CA5350", Justification = "The hash only derives an ID, and must equal etcd's.")]
-    private static ulong Hash(byte[] bytes) => BinaryPrimitives.ReadUInt64BigEndian(SHA1.HashData(bytes));
-
-    private ulong IdOf(IEnumerable<string> urls) => Hash(Encoding.UTF8.GetBytes(string.Concat(urls.Order(StringComparer.Ordinal)) + Token));
+    public IReadOnlyList<string> UrlsOf(string name) => Members.First(member => member.Name == name).Urls;
 }

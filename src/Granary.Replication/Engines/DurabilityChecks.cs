@@ -1,4 +1,4 @@
-namespace Granary.Replication.Postgres;
+namespace Granary.Replication.Engines;
 
 /// <summary>The settings of PostgreSQL that must be on for an acknowledged write to survive a crash or a failover.</summary>
 [Flags]

@@ -3,8 +3,9 @@ using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
 using Granary.Grains.Replication;
 using Granary.Replication.Engines;
+using Granary.Security.Tls;
 
-namespace Granary.Security.Tls;
+namespace Granary.Hosting.Membership;
 
 /// <summary>Checks a certificate against what the members have registered with the engine.</summary>
 internal sealed class RegisteredPeers(IClusterEngine engine)

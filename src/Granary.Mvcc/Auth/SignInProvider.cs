@@ -1,5 +1,5 @@
-namespace Granary.Api.Identity;
+namespace Granary.Mvcc.Auth;
 
 /// <summary>What a browser needs for the authorization code flow. The endpoints are null until the issuer has been reached.</summary>
-internal sealed record SignInProvider(
+public sealed record SignInProvider(
     string Name, string Issuer, string ClientId, string Scopes, Uri? AuthorizationEndpoint, Uri? TokenEndpoint);

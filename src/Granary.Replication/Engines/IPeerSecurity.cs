@@ -1,6 +1,6 @@
 using System.Net;
 
-namespace Granary.Replication.Raft.Startup;
+namespace Granary.Replication.Engines;
 
 /// <summary>Performs the TLS handshake of a connection between members. The returned stream owns the given one.</summary>
 public interface IPeerSecurity

@@ -1,10 +1,9 @@
-using Granary.Mvcc.Auth;
 using Granary.Mvcc.Errors;
 
-namespace Granary.Api.Calls;
+namespace Granary.Mvcc.Auth;
 
 /// <summary>The result of validating an identity provider's token.</summary>
-internal abstract record TokenVerdict
+public abstract record TokenVerdict
 {
     /// <param name="Caller">The token's identity.</param>
     /// <param name="ExpiresAt">The token's expiry.</param>

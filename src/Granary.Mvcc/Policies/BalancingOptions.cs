@@ -1,4 +1,4 @@
-namespace Granary.Grains.KeyRanges;
+namespace Granary.Mvcc.Policies;
 
 /// <summary>When the leader splits and merges ranges by itself.</summary>
 public sealed record BalancingOptions

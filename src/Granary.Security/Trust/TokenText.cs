@@ -1,6 +1,11 @@
 using System.Text.Json;
 
+// Granary.Client compiles this file too, so that neither project depends on the other.
+#if !GRANARY_CLIENT
+namespace Granary.Security.Trust;
+#else
 namespace Granary.Client.Connections;
+#endif
 
 /// <summary>Reads and inspects bearer tokens. No error repeats one.</summary>
 internal static class TokenText

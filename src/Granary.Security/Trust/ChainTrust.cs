@@ -1,7 +1,12 @@
 using System.Net.Security;
 using System.Security.Cryptography.X509Certificates;
 
+// Granary.Client compiles this file too, so that neither project depends on the other.
+#if !GRANARY_CLIENT
+namespace Granary.Security.Trust;
+#else
 namespace Granary.Client.Connections;
+#endif
 
 /// <summary>Verifies certificate chains against the CAs of a file, as Go does.</summary>
 /// <remarks>

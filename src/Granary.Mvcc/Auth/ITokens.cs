@@ -1,11 +1,9 @@
-using Granary.Grains.Identity;
-using Granary.Mvcc.Auth;
 using Granary.Protos;
 
-namespace Granary.Api.Identity;
+namespace Granary.Mvcc.Auth;
 
 /// <summary>Issues tokens to authenticated users, and resolves tokens to callers.</summary>
-internal interface ITokens
+public interface ITokens
 {
     /// <summary>A new token for a user.</summary>
     /// <param name="auth">The state in which the user's password was found to be right.</param>
@@ -13,9 +11,6 @@ internal interface ITokens
     /// <param name="index">The applied index of that state.</param>
     /// <exception cref="Mvcc.Errors.EtcdException">This server does not issue tokens.</exception>
     string Assign(AuthState auth, User user, long index);
-
-    /// <summary>The session that other members need in order to accept a token issued here; null if they need none.</summary>
-    Session? Share(string token, long index);
 
     /// <summary>Resolves a token in an auth state; null if it is invalid or has expired.</summary>
     Caller? Find(AuthState auth, string token);

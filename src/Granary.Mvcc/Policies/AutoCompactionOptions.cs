@@ -1,4 +1,4 @@
-namespace Granary.Grains.Maintenance;
+namespace Granary.Mvcc.Policies;
 
 /// <summary>The retention of auto-compaction. At most one of the two settings is used.</summary>
 public sealed record AutoCompactionOptions

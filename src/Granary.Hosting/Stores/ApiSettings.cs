@@ -1,0 +1,30 @@
+using Granary.Api;
+using Granary.Settings;
+
+namespace Granary.Hosting.Stores;
+
+/// <summary>Translates a server's settings for the request pipeline and the services.</summary>
+internal static class ApiSettings
+{
+    public static ApiOptions Of(ServerOptions options) => new()
+    {
+        Name = options.Name,
+        AdvertisedPeerUrls = options.AdvertisedPeerUrls,
+        AdvertiseClientUrls = options.AdvertiseClientUrls,
+        Time = options.Time,
+        WriteTimeout = options.Times.RequestTimeout,
+        MaxRequestBytes = options.MaxRequestBytes,
+        MaxTxnOps = options.MaxTxnOps,
+        QuotaBackendBytes = options.QuotaBackendBytes,
+        MaxLearners = options.MaxLearners,
+        IsReadReplica = options.Raft.IsReadReplica,
+        HoldsUpgrade = options.HoldsUpgrade && options.HasDataDirectory,
+        WatchProgressNotifyInterval = options.WatchProgressNotifyInterval,
+        WatchStreamBufferBytes = options.WatchStreamBufferBytes,
+        WarningApplyDuration = options.WarningApplyDuration,
+        WarningUnaryRequestDuration = options.WarningUnaryRequestDuration,
+        ExtensiveMetrics = options.ExtensiveMetrics,
+        BcryptCost = options.BcryptCost,
+        TracesKeys = options.Tracing?.IncludesKeys is true,
+    };
+}
