@@ -1,25 +1,26 @@
 using Granary.Api.Calls;
-using Granary.Hosting.Data;
 using Granary.Hosting.Engines;
 using Granary.Hosting.Lifetime;
 using Granary.Hosting.Logging;
 using Granary.Hosting.Membership;
-using Granary.Hosting.OrleansClients;
+using Granary.Hosting.Metrics;
 using Granary.Hosting.Startup;
+using Granary.Hosting.Stores;
 using Granary.Platform;
 using Granary.Replication.Engines;
 using Granary.Settings;
 
 namespace Granary.Hosting;
 
-/// <summary>One Granary server: one Orleans silo and the facade in one process, over storage that outlives both.</summary>
+/// <summary>One Granary server: the parts of the process, such as the silo and Kestrel, around a <see cref="StoreHost"/>.</summary>
 internal sealed partial class GranaryServer : IAsyncDisposable
 {
     private readonly ResourceStack _resources = new();
     private readonly ServerContext _context;
-    private readonly EngineModule _engine;
+    private readonly PeerNetwork _network;
+    private readonly StoreHost _store;
     private readonly TaskCompletionSource<string> _outOfMemory = new(TaskCreationOptions.RunContinuationsAsynchronously);
-    private ServerStorage? _storage;
+    private ServiceFailure? _serviceFailure;
     private WebApplication? _app;
     private bool _hasStarted;
     private bool _isDisposed;
@@ -27,8 +28,10 @@ internal sealed partial class GranaryServer : IAsyncDisposable
     private GranaryServer(ServerOptions options, Action<ISiloBuilder>? configureSilo, bool isProgram)
     {
         _context = new ServerContext(options, _resources.Add(new Diagnostics(options)), configureSilo, isProgram);
-        _engine = EngineModule.For(_context);
+        _network = _resources.Add(new PeerNetwork(_context));
+        _store = new StoreHost(_context, _network);
         _resources.Add(new MemoryExhaustion(() => _outOfMemory.TrySetResult(MemoryExhaustion.Reason)));
+        _resources.DeferAsync(CloseStore);
     }
 
     public IServiceProvider Services => _app!.Services;
@@ -39,117 +42,137 @@ internal sealed partial class GranaryServer : IAsyncDisposable
     /// </summary>
     public Task<string> Failed { get; private set; } = null!;
 
+    /// <summary>Describes the background service that has failed; null if none has.</summary>
+    public string? FailedService => _serviceFailure?.Reason;
+
     public bool IsOutOfMemory => _outOfMemory.Task.IsCompleted;
 
     /// <summary>Whether the server has asked to be replaced, and its log and its engine are intact.</summary>
-    public bool NeedsRestart => _context.Restart.IsRequested && IsLogIntact && !_engine.Failed.IsCompleted;
+    public bool NeedsRestart => _context.Restart.IsRequested && IsLogIntact && !_store.EngineFailed.IsCompleted;
 
-    private bool IsLogIntact => _storage is null || _storage.Log.Failure is null || _storage.IsOutdated();
+    private bool IsLogIntact => _store.Storage?.Log.Failure is null || _context.Restart.RepairsLog;
 
-    /// <summary>Starts a server; it serves when this returns, and until it is disposed.</summary>
+    /// <summary>Starts a server, and replaces it whenever it asks for a restart. Returns the last one.</summary>
     /// <param name="options">The server's settings.</param>
     /// <param name="cancellationToken">A token that cancels the start.</param>
     /// <param name="configureSilo">Adds the embedding application's configuration to the silo.</param>
-    /// <param name="isProgram">Whether the process exists only for this server, and notifies systemd of its state.</param>
+    /// <param name="supervise">
+    /// For a process that exists only for this server: waits for the end of each started server, disposes of it, and returns whether to
+    /// start another. If it is null, the first server that has started is returned, and serves until it is disposed.
+    /// </param>
     /// <exception cref="SettingsException">The server cannot start.</exception>
     /// <exception cref="ServerFailedException">A service of the program has failed by then.</exception>
-    public static async Task<GranaryServer> Start(ServerOptions options, CancellationToken cancellationToken, Action<ISiloBuilder>? configureSilo = null, bool isProgram = false)
+    public static async Task<GranaryServer> Start(
+        ServerOptions options,
+        CancellationToken cancellationToken,
+        Action<ISiloBuilder>? configureSilo = null,
+        Func<GranaryServer, Task<bool>>? supervise = null)
     {
         HomeDirectory.Ensure();
-        for (; ; options = ServerRestart.OptionsAfter(options))
+        while (true)
         {
-            var server = new GranaryServer(EngineModule.ByDirectory(options), configureSilo, isProgram);
-            try
+            var server = new GranaryServer(EngineModules.ByDirectory(options), configureSilo, isProgram: supervise is not null);
+            if (await server.TryStart(cancellationToken))
             {
-                await server.RunPhases(cancellationToken);
-                return server;
-            }
-            catch (Exception exception)
-            {
-                await using (server)
+                var restarts = supervise is not null && await supervise(server);
+                if (!restarts)
                 {
-                    if (!await server.CanRetryAfter(exception, cancellationToken))
-                    {
-                        throw;
-                    }
+                    return server;
                 }
             }
+
+            options = ServerRestart.OptionsAfter(options);
         }
     }
 
-    /// <summary>Stops accepting, finishes what is in flight for as long as the shutdown may take, then closes the storage.</summary>
+    /// <summary>Stops accepting, finishes what is in flight for as long as the shutdown may take, then closes the store.</summary>
     public ValueTask DisposeAsync() => Interlocked.Exchange(ref _isDisposed, true) ? default : _resources.DisposeAsync();
 
     [LoggerMessage(4, LogLevel.Information, "stopped: all calls finished or canceled, all data on disk")]
     private static partial void LogStopped(ILogger logger);
 
+    // Returns false if the server has asked for a restart during its start. A server that has not started is disposed.
+    private async Task<bool> TryStart(CancellationToken cancellationToken)
+    {
+        try
+        {
+            await RunPhases(cancellationToken);
+            return true;
+        }
+        catch (Exception exception)
+        {
+            await using (this)
+            {
+                if (await CanRetryAfter(exception, cancellationToken))
+                {
+                    return false;
+                }
+            }
+
+            throw;
+        }
+    }
+
     // The whole start. Each phase adds what it acquires to the resources, which a failure or the stop releases in reverse.
     private async Task RunPhases(CancellationToken cancellationToken)
     {
-        var (options, logger) = (_context.Options, _context.Diagnostics.Logger);
-        _context.Diagnostics.LogAdvisories(options);
-        var peer = await _engine.ReservePeerEndpoint(cancellationToken);
-        var gateway = GatewayPort.Reserve(options, peer);
+        _context.Diagnostics.LogAdvisories(_context.Options);
+        await _network.Reserve(cancellationToken);
 
         // The two take about as long and use different parts of the machine.
-        var opening = Task.Run(() => OpenStorage(cancellationToken), cancellationToken);
-        var preparing = Task.Run(() => WebComposition.Prepare(_context, _engine, peer, gateway), cancellationToken);
-        _storage = await opening;
-        _app = await Compose(await preparing, _storage, cancellationToken);
+        var opening = Task.Run(() => _store.Open(cancellationToken), cancellationToken);
+        var preparing = Task.Run(() => ProcessComposition.CreateBuilder(_context, _network, _store), cancellationToken);
+        await opening;
+        var builder = await preparing;
+        _app = await BuildApplication(builder, cancellationToken);
 
-        Failed = WhenFailed(_storage);
+        _serviceFailure = new ServiceFailure(() => Services.GetServices<IHostedService>().Concat(_store.HostedServices));
+        Failed = WhenFailed(_serviceFailure);
         await StartApplication(_app, cancellationToken);
-        StartupLog.Ready(logger, options, _storage, Services);
+        StartupLog.Ready(_context.Diagnostics.Logger, _context.Options, _store.Storage!, Services);
     }
 
-    private async Task<ServerStorage> OpenStorage(CancellationToken cancellationToken)
+    private async Task<WebApplication> BuildApplication(WebApplicationBuilder builder, CancellationToken cancellationToken)
     {
-        var scope = new ResourceStack();
-        _resources.DeferAsync(() => CloseStorage(scope));
-        try
-        {
-            return await _engine.OpenStorage(scope, cancellationToken);
-        }
-        catch (Exception exception) when (exception is not (SettingsException or EngineFailedException or OperationCanceledException))
-        {
-            throw new SettingsException(SystemErrors.Describe(exception));
-        }
-    }
-
-    private async ValueTask CloseStorage(ResourceStack scope)
-    {
-        // Gauges read the store, so they are removed before it is closed.
-        _context.Diagnostics.Meters.Dispose();
-        var isClean = _hasStarted && _storage is { Log.Failure: null, StoreFailed.IsCompleted: false } && !_context.Restart.IsRequested;
-        await scope.DisposeAsync();
-        if (isClean)
-        {
-            LogStopped(_context.Diagnostics.Logger);
-        }
-    }
-
-    private async Task<WebApplication> Compose(WebApplicationBuilder builder, ServerStorage storage, CancellationToken cancellationToken)
-    {
-        WebComposition.AddSecurity(builder.Services, _context, _engine);
-        await _engine.AddStorage(builder.Services.AddSingleton(storage.TemporarySpace), storage, cancellationToken);
+        SecurityComposition.AddTo(builder.Services, _context.Options, _context.Diagnostics.Loggers);
+        await _store.Compose(builder.Services, cancellationToken);
         if (_context.ConfigureSilo is { } configureSilo)
         {
             // Last, so that the application's services find everything running when they start.
             builder.UseOrleans(configureSilo);
         }
 
-        var app = await WebComposition.Assemble(builder);
+        var app = builder.Build();
         _resources.DeferAsync(app.DisposeAsync);
+        _store.Build(app.Services);
+
+        // Building the silo takes longest, so the handlers are built concurrently with it.
+        var silo = Task.Run(app.Services.GetRequiredService<Silo>, CancellationToken.None);
+        app.Run(HttpComposition.CreateDispatcher(app, _context.Options).Serve);
+        await silo;
+        app.Services.BeginInstruments();
         return app;
     }
 
-    private async Task<string> WhenFailed(ServerStorage storage)
+    private async Task<string> WhenFailed(ServiceFailure services)
     {
-        var member = _engine.FatalFailure(Services.GetRequiredService<SiloFailure>().Failed);
-        var service = ServiceFailure.When(Services, _context.Diagnostics.Loggers);
-        var first = Task.WhenAny(member, service, _outOfMemory.Task, _context.Restart.Requested);
-        await Task.WhenAny(storage.Log.Failed, storage.StoreFailed, first);
-        return storage.Log.Failure ?? storage.Replica.Store.Failure ?? await await first;
+        var serviceFailed = services.WhenFailed(Services.GetRequiredService<IHostApplicationLifetime>(), _context.Diagnostics.Logger);
+        var first = await Task.WhenAny(_store.WhenFailed(), WhenSiloFailed(), serviceFailed, _outOfMemory.Task, _context.Restart.Requested);
+
+        // A failed write may have caused any of the others.
+        return _store.WriteFailure ?? await first;
+    }
+
+    private async Task<string> WhenSiloFailed()
+    {
+        var reason = await Services.GetRequiredService<SiloFailure>().Failed;
+        if (!_store.RestartsFailedSilo)
+        {
+            return reason;
+        }
+
+        _context.Restart.Request(reason);
+        return await _context.Restart.Requested;
     }
 
     private async Task StartApplication(WebApplication app, CancellationToken cancellationToken)
@@ -157,7 +180,7 @@ internal sealed partial class GranaryServer : IAsyncDisposable
         _resources.DeferAsync(() => StopApplication(app));
         using var starting = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
         var started = app.StartAsync(starting.Token);
-        if (await Task.WhenAny(started, _context.Restart.Requested, _engine.Failed) != started)
+        if (await Task.WhenAny(started, _context.Restart.Requested, _store.EngineFailed) != started)
         {
             await starting.CancelAsync();
         }
@@ -181,15 +204,27 @@ internal sealed partial class GranaryServer : IAsyncDisposable
         }
     }
 
+    private async ValueTask CloseStore()
+    {
+        // Gauges read the store, so they are removed before it is closed.
+        _context.Diagnostics.Meters.Dispose();
+        var isClean = _hasStarted && _store.WriteFailure is null && !_context.Restart.IsRequested;
+        await _store.DisposeAsync();
+        if (isClean)
+        {
+            LogStopped(_context.Diagnostics.Logger);
+        }
+    }
+
     // Throws the cause of a failed start if that is known, because the exception may be only the cancellation that followed.
     private async Task<bool> CanRetryAfter(Exception exception, CancellationToken cancellationToken)
     {
-        if (_engine.Failed.IsCompleted && exception is not EngineFailedException)
+        if (_store.EngineFailed.IsCompleted && exception is not EngineFailedException)
         {
-            throw new SettingsException(await _engine.Failed);
+            throw new SettingsException(await _store.EngineFailed);
         }
 
-        if (_app is not null && ServiceFailure.In(Services) is { } service)
+        if (FailedService is { } service)
         {
             throw new ServerFailedException($"cannot start: {service}");
         }
@@ -199,6 +234,11 @@ internal sealed partial class GranaryServer : IAsyncDisposable
             return true;
         }
 
-        return StartFailures.Describe(exception, _context.Options) is { } failure ? throw new SettingsException(failure) : false;
+        if (StartFailures.Describe(exception, _context.Options) is { } failure)
+        {
+            throw new SettingsException(failure);
+        }
+
+        return false;
     }
 }

@@ -27,22 +27,24 @@ internal static class ServerProcess
             return;
         }
 
-        while (await ServeUntilRestart(options, configureSilo, cancellationToken) && !cancellationToken.IsCancellationRequested)
+        await GranaryServer.Start(options, cancellationToken, configureSilo, Supervise);
+
+        async Task<bool> Supervise(GranaryServer server)
         {
-            options = ServerRestart.OptionsAfter(options);
+            var needsRestart = await ServeUntilStop(server, options, cancellationToken);
+            return needsRestart && !cancellationToken.IsCancellationRequested;
         }
     }
 
-    // Returns whether the server has asked for a restart.
-    private static async Task<bool> ServeUntilRestart(
-        ServerOptions options, Action<ISiloBuilder>? configureSilo, CancellationToken cancellationToken)
+    // Disposes of the server, and returns whether it has asked for a restart.
+    private static async Task<bool> ServeUntilStop(GranaryServer started, ServerOptions options, CancellationToken cancellationToken)
     {
         using var watchdog = new CancellationTokenSource();
-        await using var server = await GranaryServer.Start(options, cancellationToken, configureSilo, isProgram: true);
+        await using var server = started;
         var lifetime = server.Services.GetRequiredService<IHostApplicationLifetime>();
         using var stopping = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, lifetime.ApplicationStopping);
         await ((Task)server.Failed).WaitAsync(stopping.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        if (ServiceFailure.In(server.Services) is { } service)
+        if (server.FailedService is { } service)
         {
             throw Failure($"exiting: {service}");
         }

@@ -45,9 +45,6 @@ public sealed class RaftEngine : IClusterEngine, IReplicaSource
 
     public IReplicaSource ReplicaSource => this;
 
-    /// <summary>The port that Raft shares with the silo.</summary>
-    public PeerPort Port => _member.Port;
-
     /// <summary>Completes with the reason when this member can no longer take part in the cluster.</summary>
     public Task<string> Failed => _member.Outcome.Failed;
 
@@ -60,11 +57,13 @@ public sealed class RaftEngine : IClusterEngine, IReplicaSource
 
     /// <summary>Starts the member's Raft node. At the first start, that founds or joins a cluster.</summary>
     /// <param name="options">The member's settings.</param>
+    /// <param name="port">The server's peer port.</param>
     /// <param name="store">Its store; null for a witness.</param>
     /// <param name="loggers">Creates the loggers.</param>
     /// <param name="cancellationToken">A token that cancels the start.</param>
     /// <exception cref="EngineFailedException">The member cannot start.</exception>
-    public static async Task<RaftEngine> Start(RaftEngineOptions options, IStore? store, ILoggerFactory loggers, CancellationToken cancellationToken)
+    public static async Task<RaftEngine> Start(
+        RaftEngineOptions options, PeerPort port, IStore? store, ILoggerFactory loggers, CancellationToken cancellationToken)
     {
         var logger = loggers.CreateLogger<RaftEngine>();
         if (!options.Directory.Exists)
@@ -82,7 +81,8 @@ public sealed class RaftEngine : IClusterEngine, IReplicaSource
                 await Founding.ForceNewCluster(options, identity, log, logger);
             }
 
-            member = new RaftMember(options, identity, log, new PeerPort(options.ListenEndPoints), logger);
+            port.Open();
+            member = new RaftMember(options, identity, log, port, logger);
         }
         catch
         {

@@ -31,7 +31,7 @@ internal sealed class RaftMember : IAsyncDisposable
     private RaftNode? _node;
     private volatile string _silo = "";
 
-    /// <summary>Takes over an open log and a bound port.</summary>
+    /// <summary>Takes an open log and an open port, and closes both at its end.</summary>
     public RaftMember(RaftEngineOptions options, Identity identity, RaftLog log, PeerPort port, ILogger logger)
     {
         (Options, Identity, Log, Port, _logger) = (options, identity, log, port, logger);
@@ -154,7 +154,7 @@ internal sealed class RaftMember : IAsyncDisposable
 
         Outcome.Dispose();
         await (_node?.DisposeAsync() ?? default);
-        await Port.DisposeAsync();
+        await Port.Close();
         await Task.WhenAll([.. _background, Fetcher.Fetching]);
         _sender.Dispose();
         Client.Dispose();

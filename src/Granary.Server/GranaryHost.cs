@@ -100,9 +100,12 @@ public sealed class GranaryHost : IAsyncDisposable
             SettingsReader.CheckNames(settings.Keys);
             var options = ServerSettings.Read(
                 settings, configFile: null, new Dictionary<string, string>(), static what => throw new SettingsException(what));
-            return options.Raft.IsWitness
-                ? throw new SettingsException("a witness has no silo: run it with the granary command")
-                : new GranaryHost(await GranaryServer.Start(options, cancellationToken, configureSilo));
+            if (options.Raft.IsWitness)
+            {
+                throw new SettingsException("a witness has no silo: run it with the granary command");
+            }
+
+            return new GranaryHost(await GranaryServer.Start(options, cancellationToken, configureSilo));
         }
         catch (Exception exception) when (exception is SettingsException or ServerFailedException)
         {

@@ -25,19 +25,19 @@ internal sealed class FuzzedMember : ILoggerFactory, ILogger
     private readonly ConcurrentQueue<string> _errors = new();
     private readonly MemoryStore _store = new();
     private readonly RaftEngineOptions _options;
+    private readonly IPEndPoint _endpoint = new(IPAddress.Loopback, LoopbackPorts.Take());
+    private PeerPort? _port;
     private RaftEngine? _engine;
 
     public FuzzedMember()
     {
-        var endpoint = new IPEndPoint(IPAddress.Loopback, LoopbackPorts.Take());
-        var founders = new InitialCluster([("a", [$"http://{endpoint}"]), ("b", [$"http://127.0.0.1:{LoopbackPorts.Take()}"])]);
+        var founders = new InitialCluster([("a", [$"http://{_endpoint}"]), ("b", [$"http://127.0.0.1:{LoopbackPorts.Take()}"])]);
         _options = new RaftEngineOptions
         {
             Directory = new RaftDirectory(Path.Combine(_home.FullName, "raft")),
             Name = "a",
             PeerUrls = founders.UrlsOf("a"),
             InitialCluster = founders,
-            ListenEndPoints = [endpoint],
             Journal = static path => new SegmentLogOptions { Directory = path, SegmentBytes = 1 << 20, MaxRecordBytes = MaxRecordBytes },
             Times = new ClusterTimes { HeartbeatInterval = TimeSpan.FromMilliseconds(8) },
         };
@@ -68,14 +68,16 @@ internal sealed class FuzzedMember : ILoggerFactory, ILogger
             Directory.Delete(_options.Directory.Path, recursive: true);
         }
 
-        _engine = await RaftEngine.Start(_options, _store, this, Stop);
+        _port?.Dispose();
+        _port = new PeerPort([_endpoint]);
+        _engine = await RaftEngine.Start(_options, _port, _store, this, Stop);
     }
 
     /// <summary>Sends bytes on a new connection, and waits until the member has closed it.</summary>
     public async Task Send(byte[] bytes, bool endsInput = true)
     {
         using var client = new TcpClient();
-        await client.ConnectAsync(_options.ListenEndPoints[0], Stop);
+        await client.ConnectAsync(_endpoint, Stop);
         try
         {
             var stream = client.GetStream();
@@ -110,6 +112,7 @@ internal sealed class FuzzedMember : ILoggerFactory, ILogger
     public void Dispose()
     {
         _engine?.Dispose();
+        _port?.Dispose();
         _store.Dispose();
         _home.Delete(recursive: true);
     }

@@ -1,6 +1,7 @@
 using Granary.Log.Segments;
 using Granary.Replication.Engines;
 using Granary.Replication.Raft;
+using Granary.Replication.Raft.Network;
 using Granary.Replication.Raft.Startup;
 using Granary.Replication.Raft.State;
 using Granary.Replication.Raft.Wire;
@@ -37,7 +38,8 @@ public sealed class TimeoutTests : IDisposable
     public async Task A_request_without_a_leader_fails_when_the_clock_passes_its_timeout()
     {
         using var store = new MemoryStore();
-        using var engine = await RaftEngine.Start(Options with { Clock = _clock }, store, NullLoggerFactory.Instance, Stop);
+        using var port = new PeerPort([]);
+        using var engine = await RaftEngine.Start(Options with { Clock = _clock }, port, store, NullLoggerFactory.Instance, Stop);
         var listing = engine.Members.List();
         _clock.Advance(Options.Times.RequestTimeout);
         Assert.False(listing.IsCompleted);

@@ -25,33 +25,19 @@ namespace Granary.Grains.Hosting;
 /// <summary>Registers Granary's grains with a silo.</summary>
 public static class GranaryGrainsExtensions
 {
-    /// <summary>Adds the grains. <see cref="AddGranaryStorage(IServiceCollection, Replica, ICommitLog)"/> adds the storage that they use.</summary>
+    /// <summary>Adds what the grains need once per process: serializers, placement, stream providers and budgets.</summary>
     public static ISiloBuilder AddGranaryGrains(this ISiloBuilder silo, KeyRangeOptions options)
     {
         var services = silo.Services;
         services.TryAddSingleton(TimeProvider.System);
         services.TryAddSingleton(static provider => new LeaseClock(provider.GetRequiredService<TimeProvider>()));
-        services.AddSingleton(options);
-        services.AddMetrics().AddSingleton<KeyRangeMetrics>().AddSingleton<WatchMetrics>().AddSingleton<LeaseMetrics>();
-        services.AddSingleton<LatchTable>();
+        services.AddMetrics();
         services.AddSingleton(new ScanSlots(2 * Environment.ProcessorCount, options.MaxWaitingScans));
         services.AddSingleton(new ResponseBudget(options.ResponseMemoryBytes, Environment.ProcessorCount));
-        services.AddSingleton<CompactionWorker>();
-        services.AddSingleton<IHostedService>(provider => provider.GetRequiredService<CompactionWorker>());
-        services.AddSingleton(options.AutoCompaction);
-        services.AddHostedService<AutoCompaction>();
-        services.AddSingleton(options.Balancing);
-        services.AddHostedService<RangeBalancer>();
-        services.AddSingleton<RequestSamples>().AddSingleton<MemberLoads>().AddHostedService<UsageScans>();
+        services.AddSingleton(new WatchBudget(options.ResponseMemoryBytes / 2));
         services.AddGranarySerialization();
-        services.AddSingleton(new WatchBudget(options.ResponseMemoryBytes / 2)).AddSingleton<WatchStreams>();
         silo.AddGranaryStreams();
-        services.AddHostedService<LeaseStart>();
-        services.AddSingleton<ForwardedCalls>();
-        services.AddSingleton<RangeWriters>();
-        services.AddSingleton<KeyReads>();
-        services.AddSingleton<ReplicaMaintenance>();
-        services.AddSingleton<GrainHomes>().AddSingleton<OtherReplicas>();
+        services.AddSingleton<GrainHomes>();
         services.AddPlacementDirector<LeaderPlacementStrategy, LeaderPlacementDirector>();
         services.AddPlacementDirector<SiloPlacementStrategy, SiloPlacementDirector>();
         silo.AddGrainDirectory(
@@ -65,16 +51,34 @@ public static class GranaryGrainsExtensions
         return silo;
     }
 
-    /// <summary>Adds the replica and the log of a server that is not part of a cluster. The caller has opened them, and closes them.</summary>
-    public static IServiceCollection AddGranaryStorage(this IServiceCollection services, Replica replica, ICommitLog log) =>
-        services.AddSingleton(replica).AddSingleton(log).AddSingleton<SoleLeadership>()
-            .AddSingleton<ILeadership>(static provider => provider.GetRequiredService<SoleLeadership>());
-
-    /// <summary>Adds the replica, the roles and the engine of a cluster member. The caller has opened them, and closes them.</summary>
-    public static IServiceCollection AddGranaryStorage(this IServiceCollection services, Replica replica, RoleLoop roles, IClusterEngine engine)
+    /// <summary>Adds the services of one store's grains. The caller has opened the storage, and closes it.</summary>
+    public static IServiceCollection AddGranaryStore(
+        this IServiceCollection services, KeyRangeOptions options, Replica replica, ICommitLog log, ILeadership leadership)
     {
-        services.AddSingleton(replica).AddSingleton(roles).AddSingleton(roles.Log).AddSingleton(roles.Leadership).AddSingleton(engine).AddSingleton(engine.Members);
-        engine.AddMembershipTable(services);
+        services.AddSingleton(options).AddSingleton(replica).AddSingleton(log).AddSingleton(leadership);
+        services.AddSingleton<KeyRangeMetrics>().AddSingleton<WatchMetrics>().AddSingleton<LeaseMetrics>();
+        services.AddSingleton<LatchTable>();
+        services.AddSingleton<CompactionWorker>();
+        services.AddSingleton<IHostedService>(provider => provider.GetRequiredService<CompactionWorker>());
+        services.AddSingleton(options.AutoCompaction);
+        services.AddHostedService<AutoCompaction>();
+        services.AddSingleton(options.Balancing);
+        services.AddHostedService<RangeBalancer>();
+        services.AddSingleton<RequestSamples>().AddSingleton<MemberLoads>().AddHostedService<UsageScans>();
+        services.AddSingleton<WatchStreams>();
+        services.AddHostedService<LeaseStart>();
+        services.AddSingleton<ForwardedCalls>();
+        services.AddSingleton<RangeWriters>();
+        services.AddSingleton<KeyReads>();
+        services.AddSingleton<ReplicaMaintenance>();
+        services.AddSingleton<OtherReplicas>();
+        return services;
+    }
+
+    /// <summary>Adds the roles and the engine of a store that has several members. The caller has opened them, and closes them.</summary>
+    public static IServiceCollection AddGranaryReplication(this IServiceCollection services, RoleLoop roles, IClusterEngine engine)
+    {
+        services.AddSingleton(roles).AddSingleton(engine).AddSingleton(engine.Members);
         if (roles.Relay is { } relay)
         {
             services.AddSingleton(relay).AddHostedService<ReplicationWorker>();

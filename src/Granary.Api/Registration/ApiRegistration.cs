@@ -18,8 +18,8 @@ namespace Granary.Api.Registration;
 internal static class ApiRegistration
 {
     /// <summary>
-    /// The host also registers the storage, the grains, the backup, <see cref="ITokens"/>, <see cref="IMembers"/> and, if it is enabled,
-    /// the <see cref="AuditLog"/>.
+    /// The host also registers the storage, the grains, the backup, <see cref="ITokens"/>, <see cref="IMembers"/>,
+    /// <see cref="LongRunningCalls"/> and, if it is enabled, the <see cref="AuditLog"/>.
     /// </summary>
     public static void AddGranaryApi(this IServiceCollection services, ApiOptions options)
     {
@@ -36,7 +36,6 @@ internal static class ApiRegistration
         services.AddSingleton<Quota>();
         services.AddSingleton<ClusterQuota>().AddHostedService(static provider => provider.GetRequiredService<ClusterQuota>());
         services.AddSingleton<CallErrors>();
-        services.AddSingleton<LongRunningCalls>();
 
         // An instance, so that the container does not dispose of it while an in-process call is still hashing.
         services.AddSingleton(new Passwords(options.BcryptCost));

@@ -12,7 +12,7 @@ using Granary.Storage.Stores.Rocks;
 namespace Granary.Hosting.Data;
 
 /// <summary>A replica in a data directory, with the directory's lock. It is opened in steps, between which an engine does its own work.</summary>
-internal sealed class DiskReplica(ServerOptions options, DataDirectory directory, ILoggerFactory loggers) : IDisposable
+internal sealed class DiskReplica(ServerOptions options, DataDirectory directory, DiskSpace space, ILoggerFactory loggers) : IDisposable
 {
     // A store up to this size is verified before it is served, which takes about a second. In a larger store, a damaged block is found when it is read.
     private const long VerifiedAtStartBytes = 1L << 30;
@@ -20,9 +20,10 @@ internal sealed class DiskReplica(ServerOptions options, DataDirectory directory
     private DirectoryLock? _lock;
     private RocksStoreOptions? _storeOptions;
     private RocksStore? _store;
-    private DiskSpace? _space;
     private CacheGrowth? _caches;
     private StoreUpkeep? _upkeep;
+
+    public DataDirectory Directory => directory;
 
     /// <summary>The replica, once it is open.</summary>
     public Replica? Replica { get; private set; }
@@ -34,10 +35,10 @@ internal sealed class DiskReplica(ServerOptions options, DataDirectory directory
     public Task<string> Failed => _store!.Failed;
 
     /// <summary>The location for temporary files, which may not use disk space that writes need.</summary>
-    public TemporarySpace TemporarySpace => new(directory.Path, _space!.HasSpaceForTemporary);
+    public TemporarySpace TemporarySpace => new(directory.Path, space.HasSpaceForTemporary);
 
     /// <summary>Returns the writes that the disk has space for.</summary>
-    public DiskCapacity Capacity() => _space!.Capacity();
+    public DiskCapacity Capacity() => space.Capacity();
 
     /// <summary>Locks the directory against a second process, and migrates the data of an earlier release.</summary>
     public void LockAndMigrate(CancellationToken cancellationToken)
@@ -67,8 +68,7 @@ internal sealed class DiskReplica(ServerOptions options, DataDirectory directory
         var lagging = new LaggingStore(_store!, _storeOptions!.TableBytes);
         try
         {
-            var logger = loggers.CreateLogger<DiskSpace>();
-            _space = new DiskSpace(directory.Path, lagging, () => _store!.BorrowedBytes, TimeProvider.System, logger);
+            space.Add(lagging, () => _store!.BorrowedBytes);
             Replica = new Replica(lagging, meters: meters, backupBytes: options.Backup.Url is null ? null : options.Backup.BufferBytes)
             {
                 HasSpaceForHistory = () => Capacity() != DiskCapacity.Compactions,
@@ -77,6 +77,7 @@ internal sealed class DiskReplica(ServerOptions options, DataDirectory directory
         }
         catch
         {
+            space.Remove(lagging);
             lagging.Dispose();
             throw;
         }
@@ -91,7 +92,7 @@ internal sealed class DiskReplica(ServerOptions options, DataDirectory directory
     public void StartUpkeep(Func<bool> mayUseBlobFiles)
     {
         _upkeep?.Dispose();
-        _store!.HasSpaceFor = _space!.HasSpaceToRewrite;
+        _store!.HasSpaceFor = space.HasSpaceToRewrite;
         var logger = loggers.CreateLogger<StoreUpkeep>();
         _upkeep = new StoreUpkeep(_store, () => mayUseBlobFiles() && Capacity() == DiskCapacity.Writes, logger);
     }
@@ -102,7 +103,12 @@ internal sealed class DiskReplica(ServerOptions options, DataDirectory directory
         Verified.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing).GetAwaiter().GetResult();
         _caches?.Dispose();
         _upkeep?.Dispose();
-        Replica?.Dispose();
+        if (Replica is not null)
+        {
+            space.Remove(Replica.Store);
+            Replica.Dispose();
+        }
+
         _store?.Dispose();
         _lock?.Dispose();
     }

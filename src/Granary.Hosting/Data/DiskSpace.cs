@@ -1,3 +1,4 @@
+using System.Collections.Immutable;
 using Granary.Log.Segments;
 using Granary.Replication.Commits;
 using Granary.Storage.Stores;
@@ -10,7 +11,7 @@ namespace Granary.Hosting.Data;
 /// space to delete the existing data and rewrite the files without it.
 /// </summary>
 /// <remarks>A garbage collection borrows from the third amount for a few seconds. Writes continue meanwhile.</remarks>
-internal sealed partial class DiskSpace(string directory, IStore store, Func<long> borrowedBytes, TimeProvider time, ILogger logger)
+internal sealed partial class DiskSpace(string directory, TimeProvider time, ILogger logger)
 {
     // More than one RocksDB compaction rewrites. It needs that space before the old files are deleted.
     private const long MaxRewriteBytes = 512L << 20;
@@ -21,8 +22,15 @@ internal sealed partial class DiskSpace(string directory, IStore store, Func<lon
     // Every write checks the space, so the measurement is cached.
     private static readonly TimeSpan MaxAge = TimeSpan.FromMilliseconds(10);
 
+    private ImmutableDictionary<IStore, Func<long>> _stores = ImmutableDictionary<IStore, Func<long>>.Empty;
     private long _measuredAt = long.MinValue;
     private volatile DiskCapacity _space = DiskCapacity.Writes;
+
+    /// <summary>Reserves space for a store, until it is removed.</summary>
+    /// <param name="borrowedBytes">Returns the space that its garbage collection is using.</param>
+    public void Add(IStore store, Func<long> borrowedBytes) => ImmutableInterlocked.TryAdd(ref _stores, store, borrowedBytes);
+
+    public void Remove(IStore store) => ImmutableInterlocked.TryRemove(ref _stores, store, out _);
 
     public DiskCapacity Capacity()
     {
@@ -49,15 +57,21 @@ internal sealed partial class DiskSpace(string directory, IStore store, Func<lon
     public bool HasSpaceToRewrite(long bytes) => SpareBytes >= bytes;
 
     // The free space beyond the reserve for the log and for flushes.
-    private long SpareBytes => DiskLogFiles.FreeBytes(directory) - SegmentLogOptions.ReservedDiskBytes - store.UnflushedBytes;
+    private long SpareBytes => DiskLogFiles.FreeBytes(directory) - SegmentLogOptions.ReservedDiskBytes - UnflushedBytes;
+
+    private long UnflushedBytes => _stores.Sum(static store => store.Key.UnflushedBytes);
+
+    private long StoredBytes => _stores.Sum(static store => store.Key.SizeBytes);
+
+    private long BorrowedBytes => _stores.Sum(static store => store.Value());
 
     // The store's size is queried only when it matters.
-    private bool CanRewrite(long spareBytes) => spareBytes >= MaxRewriteBytes || spareBytes >= store.SizeBytes;
+    private bool CanRewrite(long spareBytes) => spareBytes >= MaxRewriteBytes || spareBytes >= StoredBytes;
 
     private DiskCapacity Measure()
     {
         // A collection may start or end while the disk is measured.
-        var borrowedBefore = borrowedBytes();
+        var borrowedBefore = BorrowedBytes;
         var spare = SpareBytes;
         if (spare < 0)
         {
@@ -65,7 +79,7 @@ internal sealed partial class DiskSpace(string directory, IStore store, Func<lon
         }
 
         // A collection keeps the capacity that it has started with, but adds none.
-        var borrowed = _space == DiskCapacity.Writes ? Math.Max(borrowedBefore, borrowedBytes()) : 0;
+        var borrowed = _space == DiskCapacity.Writes ? Math.Max(borrowedBefore, BorrowedBytes) : 0;
         return CanRewrite(spare + borrowed) ? DiskCapacity.Writes : DiskCapacity.Deletions;
     }
 

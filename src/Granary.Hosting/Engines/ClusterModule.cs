@@ -5,69 +5,21 @@ using Granary.Hosting.Data;
 using Granary.Hosting.Lifetime;
 using Granary.Hosting.Membership;
 using Granary.Hosting.Metrics;
-using Granary.Hosting.OrleansClients;
 using Granary.Replication.Commits;
 using Granary.Replication.Engines;
 using Granary.Replication.Transitions;
-using Granary.Security.Tls;
 using Granary.Streams;
 using Orleans.Configuration;
 
 namespace Granary.Hosting.Engines;
 
 /// <summary>What the engines of a cluster share: a silo among others, and a replica that follows or leads.</summary>
-internal abstract class ClusterModule(ServerContext server) : EngineModule(server)
+internal abstract class ClusterModule(ServerContext server, PeerNetwork network) : EngineModule(server, network)
 {
-    private (IClusterEngine Engine, RoleLoop Roles, PeerTls? Tls) _opened;
+    private IClusterEngine _engine = null!;
+    private RoleLoop _roles = null!;
 
-    public override Task<PeerEndpoint?> ReservePeerEndpoint(CancellationToken cancellationToken)
-    {
-        var peer = PeerEndpoint.Of(Options);
-        PeerEndpoint.MustBeFree(Options);
-        return Task.FromResult<PeerEndpoint?>(peer);
-    }
-
-    public override void ConfigureSilo(ISiloBuilder silo, PeerEndpoint? peer, GatewayPort? gateway)
-    {
-        silo.Configure<EndpointOptions>(endpoint =>
-        {
-            endpoint.AdvertisedIPAddress = peer!.Advertised.Address;
-            endpoint.SiloPort = peer.Advertised.Port;
-            endpoint.SiloListeningEndpoint = peer.Listen;
-            endpoint.GatewayPort = 0;
-        });
-        ConfigureLiveness(silo);
-        AddMemberServices(silo.Services, peer!);
-    }
-
-    // The leader and the location of its grains are known without Orleans, so nothing depends on how soon a silo is declared dead. Late is
-    // better than early, because a silo that was only slow has to stop.
-    public virtual void ConfigureLiveness(ISiloBuilder silo)
-    {
-        silo.Configure<SiloOptions>(one => one.SiloName = Options.Name);
-        silo.Configure<ClusterMembershipOptions>(static membership =>
-        {
-            membership.ProbeTimeout = TimeSpan.FromSeconds(2);
-            membership.NumMissedProbesLimit = 3;
-            membership.NumVotesForDeathDeclaration = 1;
-            membership.TableRefreshTimeout = TimeSpan.FromSeconds(10);
-            membership.DefunctSiloExpiration = TimeSpan.FromHours(1);
-            membership.DefunctSiloCleanupPeriod = TimeSpan.FromMinutes(10);
-            membership.MaxJoinAttemptTime = TimeSpan.FromMinutes(1);
-
-            // That time is measured by the joining silo's clock, which may be behind. Its stale entry is removed when it restarts.
-            membership.EvictWhenMaxJoinAttemptTimeExceeded = false;
-
-            // On PostgreSQL, these heartbeats show which processes are running.
-            membership.IAmAliveTablePublishTimeout = TimeSpan.FromSeconds(0.5);
-            membership.NumMissedTableIAmAliveLimit = 3;
-        });
-        silo.Services.AddSingleton<SiloLifecycleSubject>(
-            services => ActivatorUtilities.CreateInstance<IndependentSiloLifecycle>(services, Server.FailsOverGrains));
-    }
-
-    /// <summary>Adds the services that a member has and a single server lacks.</summary>
-    public virtual void AddMemberServices(IServiceCollection services, PeerEndpoint peer)
+    public override void AddStoreServices(IServiceCollection services)
     {
         // Starts after the silo, and before the client ports open.
         services.AddHostedService<ClusterJoin>();
@@ -76,57 +28,59 @@ internal abstract class ClusterModule(ServerContext server) : EngineModule(serve
         services.AddSingleton<PeerMetrics>().AddSingleton<PeerTraffic>();
         services.AddSingleton(new CorruptionCheckOptions(Options.CorruptCheckTime));
         services.AddSingleton<IMembers, ClusterMembers>();
+        services.AddSingleton(provider => CreateSiloMiddleware(provider.GetRequiredService<PeerTraffic>()));
+        services.AddSingleton(new GrainDemand(_engine.WaitForApplication()));
+        services.AddGranaryReplication(_roles, _engine);
     }
 
-    public override async Task AddStorage(IServiceCollection services, ServerStorage storage, CancellationToken cancellationToken)
+    public override async Task AddSiloMembership(IServiceCollection services, CancellationToken cancellationToken)
     {
-        var (engine, roles, tls) = _opened;
-        services.AddGranaryStorage(storage.Replica, roles, engine).AddSingleton(new GrainDemand(engine.WaitForApplication()));
         var logger = Loggers.CreateLogger<ClusterJoin>();
-        if (tls is { IsSelfSigned: true } && engine.Certificates is { } registry)
-        {
-            var thumbprint = RegisteredPeers.Thumbprint(tls.ServerCertificate.TargetCertificate);
-            await engine.WhenAvailable(
-                async () =>
-                {
-                    await registry.RegisterCertificate(Options.Name, thumbprint);
-                    return true;
-                },
-                logger,
-                cancellationToken);
-        }
-
-        var silos = tls is null ? null : new SiloTls(tls, new RegisteredPeers(engine));
-        services.AddOptions<SiloConnectionOptions>().Configure<PeerTraffic>((connections, traffic) =>
-        {
-            silos?.Secure(connections);
-            traffic.Count(connections);
-        });
-
-        var name = await engine.WhenAvailable(engine.ReadClusterName, logger, cancellationToken);
-        services.Configure<ClusterOptions>(cluster => (cluster.ClusterId, cluster.ServiceId) = (name, "granary"));
-        SiloIdentity.AddTo(
-            services, await engine.WhenAvailable(() => engine.ReadSiloAddresses(cancellationToken), logger, cancellationToken));
+        await _engine.WhenAvailable(RegisterSelfSignedCertificate, logger, cancellationToken);
+        var clusterId = await _engine.WhenAvailable(_engine.ReadClusterName, logger, cancellationToken);
+        var earlierSilos = await _engine.WhenAvailable(() => _engine.ReadSiloAddresses(cancellationToken), logger, cancellationToken);
+        SiloIdentity.AddTo(services, clusterId, earlierSilos);
+        _engine.AddMembershipTable(services);
     }
 
     /// <summary>Opens the replica of a seeded store, and applies the log as far as it is committed.</summary>
     protected async Task<ServerStorage> Follow(
-        ResourceStack resources, IClusterEngine engine, PeerTls? tls, DiskReplica disk, CommitLogOptions log,
-        CancellationToken cancellationToken)
+        ResourceStack resources, IClusterEngine engine, DiskReplica disk, CommitLogOptions log, CancellationToken cancellationToken)
     {
         var replica = disk.Replica ?? disk.OpenReplica(Server.Diagnostics.Meters, cancellationToken);
         await disk.Verified;
         disk.StartUpkeep(() => engine.Members.Version >= ClusterVersion.BlobFiles);
         var roles = resources.Add(new RoleLoop(engine, replica, Options.Times, log with { Capacity = disk.Capacity }, Loggers)
         {
-            OnOutdated = Server.Restart.Request,
+            OnOutdated = Server.Restart.RequestReseed,
         });
         engine.ReplicaSource.CatchUp(roles.Follower, cancellationToken);
-        _opened = (engine, roles, tls);
-        return new ServerStorage(replica, roles.Log, disk.TemporarySpace, engine.Location)
+        _engine = engine;
+        _roles = roles;
+        return new ServerStorage(replica, roles.Log, roles.Leadership, disk.TemporarySpace, engine.Location) { StoreFailed = disk.Failed };
+    }
+
+    // Returns whether there was one to register.
+    private async Task<bool> RegisterSelfSignedCertificate()
+    {
+        if (Network.LoadTls() is not { IsSelfSigned: true } tls || _engine.Certificates is not { } registry)
         {
-            StoreFailed = disk.Failed,
-            IsOutdated = () => roles.IsOutdated,
-        };
+            return false;
+        }
+
+        await registry.RegisterCertificate(Options.Name, RegisteredPeers.Thumbprint(tls.ServerCertificate.TargetCertificate));
+        return true;
+    }
+
+    private SiloConnectionOptions CreateSiloMiddleware(PeerTraffic traffic)
+    {
+        var middleware = new SiloConnectionOptions();
+        if (Network.LoadTls() is { } tls)
+        {
+            new SiloTls(tls, new RegisteredPeers(_engine)).Secure(middleware);
+        }
+
+        traffic.Count(middleware);
+        return middleware;
     }
 }

@@ -8,17 +8,13 @@ using Granary.Settings;
 namespace Granary.Hosting.Engines;
 
 /// <summary>A member whose log is in PostgreSQL.</summary>
-internal sealed partial class PostgresModule(ServerContext server) : ClusterModule(server)
+internal sealed partial class PostgresModule(ServerContext server, PeerNetwork network) : ClusterModule(server, network)
 {
     private ILogger Logger => Loggers.CreateLogger<ServerStorage>();
 
-    // Orleans' own listener has one endpoint.
-    public override Task<PeerEndpoint?> ReservePeerEndpoint(CancellationToken cancellationToken) =>
-        Options.ListenPeerUrls.Count == 1 ? base.ReservePeerEndpoint(cancellationToken) : throw PeerEndpoint.NotOneAddress();
-
-    public override void AddMemberServices(IServiceCollection services, PeerEndpoint peer)
+    public override void AddStoreServices(IServiceCollection services)
     {
-        base.AddMemberServices(services, peer);
+        base.AddStoreServices(services);
         services.AddHostedService<LeaderReachability>();
     }
 
@@ -32,7 +28,8 @@ internal sealed partial class PostgresModule(ServerContext server) : ClusterModu
                 "copy it by `granary import --from ITS_ADDRESS --data-dir NEW`, and start here with NEW");
         }
 
-        for (var fromScratch = false; ; fromScratch = true)
+        var fromScratch = false;
+        while (true)
         {
             var attempt = resources.AddScope();
             try
@@ -44,6 +41,7 @@ internal sealed partial class PostgresModule(ServerContext server) : ClusterModu
                 // The other members keep writing, and may have created another snapshot by the time this one has loaded the newest.
                 await attempt.DisposeAsync();
                 LogTooOld(Logger, exception.Message);
+                fromScratch = true;
             }
         }
     }
@@ -54,8 +52,10 @@ internal sealed partial class PostgresModule(ServerContext server) : ClusterModu
     private async Task<ServerStorage> CatchUp(
         ResourceStack resources, DataDirectory directory, bool fromScratch, CancellationToken cancellationToken)
     {
-        var disk = LockReplica(resources, directory, cancellationToken);
-        var tls = SiloTls.Load(Options.ListenPeerUrls[0], Options, Loggers);
+        var disk = Server.LockReplica(resources, directory, cancellationToken);
+
+        // An unusable certificate must be reported before the wait for the database.
+        Network.LoadTls();
         var settings = new PostgresOptions
         {
             ConnectionString = Options.Postgres.ConnectionString,
@@ -68,8 +68,9 @@ internal sealed partial class PostgresModule(ServerContext server) : ClusterModu
         var engine = resources.Add(new PostgresEngine(settings, Options.Times, Loggers, cancellationToken));
         engine.Seed(disk.OpenStore(), fromScratch, cancellationToken);
         directory.MarkSharedLog();
-        var storage = await Follow(resources, engine, tls, disk, LogOptions, cancellationToken);
-        RemovedMember.Refuse(directory, Options, await engine.WhenAvailable(engine.Members.List, Logger, cancellationToken));
+        var storage = await Follow(resources, engine, disk, LogOptions, cancellationToken);
+        var members = await engine.WhenAvailable(engine.Members.List, Logger, cancellationToken);
+        RemovedMember.Refuse(directory, Options, members);
         return storage with { Location = $"{engine.Location}, replica in {directory.Path}" };
     }
 }

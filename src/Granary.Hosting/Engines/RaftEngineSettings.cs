@@ -1,3 +1,4 @@
+using System.Net;
 using Granary.Api;
 using Granary.Replication.Engines;
 using Granary.Replication.Raft.Startup;
@@ -8,6 +9,9 @@ namespace Granary.Hosting.Engines;
 /// <summary>Translates a server's settings for the Raft engine.</summary>
 internal static class RaftEngineSettings
 {
+    public static IPEndPoint[] EndPointsOf(ServerOptions options) =>
+        [.. options.ListenPeerUrls.Select(static url => url.EndPoint).OfType<IPEndPoint>()];
+
     public static RaftEngineOptions Of(ServerOptions options, RaftDirectory directory, IPeerSecurity? tls) => new()
     {
         Directory = directory,
@@ -15,7 +19,6 @@ internal static class RaftEngineSettings
         PeerUrls = RaftSettings.PeerUrlsOf(options),
         InitialCluster = RaftSettings.InitialClusterOf(options),
         Journal = path => LogSizes.For(path, options.MaxRequestBytes),
-        ListenEndPoints = [.. options.ListenPeerUrls.Select(static url => url.EndPoint!)],
         Security = tls,
         Release = ProductVersion.Granary,
         HoldsUpgrade = options.HoldsUpgrade,

@@ -1,38 +1,18 @@
-using System.Net;
 using Granary.Api.Membership;
-using Granary.Grains.Hosting;
-using Granary.Hosting.Data;
 using Granary.Hosting.Lifetime;
 using Granary.Hosting.Membership;
-using Granary.Hosting.OrleansClients;
-using Orleans.Configuration;
 
 namespace Granary.Hosting.Engines;
 
-/// <summary>What the engines without other members share. Their silo opens no port.</summary>
-internal abstract class SingleServerModule(ServerContext server) : EngineModule(server)
+/// <summary>What the engines without other members share.</summary>
+internal abstract class SingleServerModule(ServerContext server, PeerNetwork network) : EngineModule(server, network)
 {
-    protected SiloPort Port { get; } = new();
+    public override void AddStoreServices(IServiceCollection services) => services.AddSingleton<IMembers, SoleMember>();
 
-    public override void ConfigureSilo(ISiloBuilder silo, PeerEndpoint? peer, GatewayPort? gateway)
+    public override Task AddSiloMembership(IServiceCollection services, CancellationToken cancellationToken)
     {
-        silo.Services.AddSingleton<IMembershipTable, InProcessMembershipTable>();
-        silo.Services.AddSingleton<IMembers, SoleMember>();
-        silo.Configure<ClusterOptions>(static cluster => (cluster.ClusterId, cluster.ServiceId) = ("granary", "granary"));
-        silo.Configure<EndpointOptions>(endpoint =>
-        {
-            endpoint.AdvertisedIPAddress = peer?.Advertised.Address ?? gateway?.Advertised.Address ?? IPAddress.Loopback;
-            endpoint.SiloPort = peer?.Advertised.Port ?? 1;
-            endpoint.GatewayPort = 0;
-        });
-
-        Port.AddTo(silo.Services, keepsGateway: gateway is not null);
-    }
-
-    public override Task AddStorage(IServiceCollection services, ServerStorage storage, CancellationToken cancellationToken)
-    {
-        services.AddGranaryStorage(storage.Replica, storage.Log);
-        SiloIdentity.AddTo(services, earlierSilos: []);
+        services.AddSingleton<IMembershipTable>(Network.SingleServerTable);
+        SiloIdentity.AddTo(services, clusterId: "granary", earlierSilos: []);
         return Task.CompletedTask;
     }
 }

@@ -1,9 +1,10 @@
+using Granary.Hosting.Data;
 using Granary.Hosting.Logging;
 using Granary.Settings;
 
 namespace Granary.Hosting.Lifetime;
 
-/// <summary>What every phase of a server's start can use.</summary>
+/// <summary>The parts of a server that exist before its store is opened.</summary>
 /// <param name="ConfigureSilo">Adds an embedding application's configuration to the silo; null without such an application.</param>
 /// <param name="IsProgram">Whether the process exists only for this server, and notifies systemd of its state.</param>
 internal sealed record ServerContext(ServerOptions Options, Diagnostics Diagnostics, Action<ISiloBuilder>? ConfigureSilo, bool IsProgram)
@@ -13,6 +14,17 @@ internal sealed record ServerContext(ServerOptions Options, Diagnostics Diagnost
 
     public ServerRestart Restart { get; } = new(Diagnostics.Logger);
 
+    public DiskSpace Disk { get; } =
+        new(Path.GetFullPath(Options.EffectiveDataDirectory), TimeProvider.System, Diagnostics.Loggers.CreateLogger<DiskSpace>());
+
     /// <summary>Whether the silo may have other grains than Granary's. They do not follow the leader, and leave only a dead silo.</summary>
     public bool FailsOverGrains => ConfigureSilo is not null || Options.ListenOrleansUrl is not null || Options.EnableGrainDashboard;
+
+    /// <summary>Locks a data directory until the resources are released, and migrates its data.</summary>
+    public DiskReplica LockReplica(ResourceStack resources, DataDirectory directory, CancellationToken cancellationToken)
+    {
+        var disk = resources.Add(new DiskReplica(Options, directory, Disk, Diagnostics.Loggers));
+        disk.LockAndMigrate(cancellationToken);
+        return disk;
+    }
 }

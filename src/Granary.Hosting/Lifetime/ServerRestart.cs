@@ -9,14 +9,19 @@ namespace Granary.Hosting.Lifetime;
 internal sealed partial class ServerRestart(ILogger logger)
 {
     private readonly TaskCompletionSource<string> _requested = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private volatile bool _repairsLog;
 
     /// <summary>Completes with the reason.</summary>
     public Task<string> Requested => _requested.Task;
 
     public bool IsRequested => Requested.IsCompleted;
 
+    /// <summary>Whether the log fails only because the replica is outdated. The next start seeds it again.</summary>
+    public bool RepairsLog => _repairsLog;
+
     /// <summary>The settings for the next server, without those that apply once per process.</summary>
-    public static ServerOptions OptionsAfter(ServerOptions options) => options with { Advisories = [], Raft = options.Raft with { ForcesNewCluster = false } };
+    public static ServerOptions OptionsAfter(ServerOptions options) =>
+        options with { Advisories = [], Raft = options.Raft with { ForcesNewCluster = false } };
 
     public void Request(string reason)
     {
@@ -26,7 +31,12 @@ internal sealed partial class ServerRestart(ILogger logger)
         }
     }
 
-    public void RequestWhen(Task<string> reason) => _ = reason.ContinueWith(task => Request(task.Result), TaskScheduler.Default);
+    /// <summary>Requests a restart because the engine no longer has the record that the replica needs next.</summary>
+    public void RequestReseed(string reason)
+    {
+        _repairsLog = true;
+        Request(reason);
+    }
 
     [LoggerMessage(9, LogLevel.Warning, "restarting the server, which closes its client connections: {Reason}")]
     private static partial void LogRequested(ILogger logger, string reason);

@@ -1,31 +1,35 @@
 namespace Granary.Hosting.Lifetime;
 
-/// <summary>
-/// Finds a failed background service of the application. The host stops after such a failure, without distinguishing it from a requested stop.
-/// </summary>
-internal static partial class ServiceFailure
+/// <summary>Finds a failed background service. The host stops after such a failure just as it does on request.</summary>
+/// <param name="services">Returns the hosted services of the application and of the store.</param>
+internal sealed partial class ServiceFailure(Func<IEnumerable<IHostedService>> services)
 {
     /// <summary>A description of the failure; null if nothing has failed.</summary>
-    public static string? In(IServiceProvider services) =>
-        Find(services) is { } failed ? $"the service {failed.GetType().Name} has failed: {failed.ExecuteTask!.Exception!.GetBaseException().Message}" : null;
+    public string? Reason => Find() is { } service ? Describe(service) : null;
 
-    /// <summary>Completes when a service fails, which is logged with all that is known of it.</summary>
-    public static Task<string> When(IServiceProvider services, ILoggerFactory loggers)
+    /// <summary>Completes when a service fails, which is logged with its exception.</summary>
+    public Task<string> WhenFailed(IHostApplicationLifetime lifetime, ILogger logger)
     {
         var failed = new TaskCompletionSource<string>(TaskCreationOptions.RunContinuationsAsynchronously);
-        services.GetRequiredService<IHostApplicationLifetime>().ApplicationStopping.Register(() =>
+        lifetime.ApplicationStopping.Register(() =>
         {
-            if (Find(services) is { } service)
+            if (Find() is { } service)
             {
-                Log.Failed(loggers.CreateLogger("Granary"), service.GetType().Name, service.ExecuteTask!.Exception!.GetBaseException());
-                failed.TrySetResult(In(services)!);
+                var cause = CauseOf(service);
+                Log.Failed(logger, service.GetType().Name, cause);
+                failed.TrySetResult(Describe(service));
             }
         });
         return failed.Task;
     }
 
-    private static BackgroundService? Find(IServiceProvider services) =>
-        services.GetServices<IHostedService>().OfType<BackgroundService>().FirstOrDefault(static service => service.ExecuteTask is { IsFaulted: true });
+    private static Exception CauseOf(BackgroundService service) => service.ExecuteTask!.Exception!.GetBaseException();
+
+    private static string Describe(BackgroundService service) =>
+        $"the service {service.GetType().Name} has failed: {CauseOf(service).Message}";
+
+    private BackgroundService? Find() =>
+        services().OfType<BackgroundService>().FirstOrDefault(static service => service.ExecuteTask is { IsFaulted: true });
 
     private static partial class Log
     {

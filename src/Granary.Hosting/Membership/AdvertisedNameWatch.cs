@@ -19,6 +19,10 @@ internal sealed class AdvertisedNameWatch(ServerOptions options, PeerEndpoint pe
 
     public Func<string, Task<IPAddress[]>> Resolve { get; init; } = Dns.GetHostAddressesAsync;
 
+    /// <summary>Adds the watch as the first service to start: a silo with an outdated address may never finish joining.</summary>
+    public static void AddTo(IServiceCollection services, PeerEndpoint peer) =>
+        services.AddSingleton(peer).Insert(0, ServiceDescriptor.Singleton<IHostedService, AdvertisedNameWatch>());
+
     public Task StartAsync(CancellationToken cancellationToken)
     {
         var url = new Uri(options.AdvertisedPeerUrls[0]);

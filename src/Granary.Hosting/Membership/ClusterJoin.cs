@@ -27,21 +27,7 @@ internal sealed class ClusterJoin(
         var address = silo.SiloAddress.ToParsableString();
         var process = $"{options.Name} ({Environment.MachineName}, process {Environment.ProcessId})";
         var directory = DataDirectory.Existing(options.EffectiveDataDirectory);
-        var self = await engine.WhenAvailable(
-            async () =>
-            {
-                // Checked again, because the silo may have taken a minute to join.
-                RemovedMember.Refuse(directory, options, await engine.Members.List());
-                var joined = await engine.Members.Join(new RegisteredMember(0, options.Name, options.AdvertisedPeerUrls, options.AdvertiseClientUrls, address, process, IsLearner: false)
-                {
-                    Release = ProductVersion.Granary,
-                    MaxVersion = ClusterVersion.Supported,
-                });
-                await members.Refresh();
-                return joined;
-            },
-            logger,
-            cancellationToken);
+        var self = await engine.WhenAvailable(() => Register(directory, address, process), logger, cancellationToken);
         if (directory.SharesLog)
         {
             directory.MarkSharedLog(self.Id);
@@ -49,27 +35,56 @@ internal sealed class ClusterJoin(
 
         roles.Start(new Candidate(self.Id, address, process));
         _ = ResignWhenSiloFails();
+        await WaitUntilServing(cancellationToken);
+        if (options.InitialCorruptCheck)
+        {
+            await CompareReplicas(directory, self.Id, cancellationToken);
+        }
+    }
+
+    // Relinquish leadership even after the shutdown timeout, because other members are waiting for it.
+    public Task StopAsync(CancellationToken cancellationToken) => Resign();
+
+    private async Task<RegisteredMember> Register(DataDirectory directory, string address, string process)
+    {
+        // Checked again, because the silo may have taken a minute to join.
+        RemovedMember.Refuse(directory, options, await engine.Members.List());
+        var self = new RegisteredMember(
+            0, options.Name, options.AdvertisedPeerUrls, options.AdvertiseClientUrls, address, process, IsLearner: false)
+        {
+            Release = ProductVersion.Granary,
+            MaxVersion = ClusterVersion.Supported,
+        };
+        var joined = await engine.Members.Join(self);
+        await members.Refresh();
+        return joined;
+    }
+
+    private async Task WaitUntilServing(CancellationToken cancellationToken)
+    {
         while (!roles.IsServing)
         {
-            if (roles.Log.Failure is { } failure)
+            if (roles.Log.Failure is { } reason)
             {
-                throw new SettingsException(failure);
+                throw new SettingsException(reason);
             }
 
-            await roles.Leadership.Changed(roles.Leadership.Leader, cancellationToken).WaitAsync(PollInterval, cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            var changed = roles.Leadership.Changed(roles.Leadership.Leader, cancellationToken);
+            await changed.WaitAsync(PollInterval, cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             cancellationToken.ThrowIfCancellationRequested();
         }
+    }
 
-        if (options.InitialCorruptCheck && await comparison.Differing(ComparisonTimeout, cancellationToken) is var (revision, differing) && differing.Contains(self.Id))
+    private async Task CompareReplicas(DataDirectory directory, ulong self, CancellationToken cancellationToken)
+    {
+        var result = await comparison.Differing(ComparisonTimeout, cancellationToken);
+        if (result is var (revision, differing) && differing.Contains(self))
         {
             throw new SettingsException(
                 $"{directory.Store} differs from the other members' replicas at revision {revision}: " +
                 "move that directory away and restart. The replica is then rebuilt");
         }
     }
-
-    // Relinquish leadership even after the shutdown timeout, because other members are waiting for it.
-    public Task StopAsync(CancellationToken cancellationToken) => Resign();
 
     private Task Resign() => Task.Factory.StartNew(roles.Stop, CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default);
 

@@ -41,6 +41,13 @@ internal sealed class SiloIdentity : ILocalSiloDetails
     public SiloAddress GatewayAddress { get; }
 
     /// <summary>Replaces Orleans' own implementation.</summary>
-    public static void AddTo(IServiceCollection services, IReadOnlyList<string> earlierSilos) =>
+    public static void AddTo(IServiceCollection services, string clusterId, IReadOnlyList<string> earlierSilos)
+    {
+        services.Configure<ClusterOptions>(cluster =>
+        {
+            cluster.ClusterId = clusterId;
+            cluster.ServiceId = "granary";
+        });
         services.AddSingleton<ILocalSiloDetails>(provider => new SiloIdentity(provider, earlierSilos));
+    }
 }

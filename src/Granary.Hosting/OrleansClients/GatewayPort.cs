@@ -17,9 +17,13 @@ internal sealed record GatewayPort(IPEndPoint Listen, IPEndPoint Advertised)
     public static GatewayPort? Reserve(ServerOptions options, PeerEndpoint? peer)
     {
         var gateway = Of(options, peer);
-        return gateway is not null && PeerEndpoint.WhyNotFree(gateway.Listen) is { } reason
-            ? throw new SettingsException($"cannot listen for Orleans clients on {gateway.Listen}: {reason}. Each server needs its own {Flag}")
-            : gateway;
+        if (gateway is not null && PeerEndpoint.WhyNotFree(gateway.Listen) is { } reason)
+        {
+            throw new SettingsException(
+                $"cannot listen for Orleans clients on {gateway.Listen}: {reason}. Each server needs its own {Flag}");
+        }
+
+        return gateway;
     }
 
     /// <summary>Returns the gateway that the settings describe, or null.</summary>
@@ -31,9 +35,7 @@ internal sealed record GatewayPort(IPEndPoint Listen, IPEndPoint Advertised)
             return null;
         }
 
-        var address = peer?.Advertised.Address
-            ?? (!url.IsWildcard ? listen.Address : options.InitialAdvertisePeerUrls is not null ? PeerEndpoint.Of(options).Advertised.Address : null)
-            ?? throw new SettingsException($"{Flag}={url} is not an address that clients can connect to: name one, or give the host in --initial-advertise-peer-urls");
+        var address = peer?.Advertised.Address ?? AddressWithoutPeers(options, url);
         if (!url.IsWildcard && !IPAddress.IsLoopback(listen.Address) && !listen.Address.Equals(address))
         {
             throw new SettingsException($"{Flag}={url}: clients must connect to {address}, the address of this member's peer URL. Listen on that address, or on 0.0.0.0");
@@ -47,5 +49,21 @@ internal sealed record GatewayPort(IPEndPoint Listen, IPEndPoint Advertised)
     {
         endpoint.GatewayPort = Listen.Port;
         endpoint.GatewayListeningEndpoint = Listen;
+    }
+
+    private static IPAddress AddressWithoutPeers(ServerOptions options, ListenUrl url)
+    {
+        if (!url.IsWildcard)
+        {
+            return url.EndPoint!.Address;
+        }
+
+        if (options.InitialAdvertisePeerUrls is null)
+        {
+            throw new SettingsException(
+                $"{Flag}={url} is not an address that clients can connect to: name one, or give the host in --initial-advertise-peer-urls");
+        }
+
+        return PeerEndpoint.Of(options).Advertised.Address;
     }
 }

@@ -1,13 +1,10 @@
 using Granary.Grains.Hosting;
-using Granary.Grains.KeyRanges;
-using Granary.Grains.Maintenance;
 using Granary.Hosting.Engines;
-using Granary.Hosting.InProcess;
+using Granary.Hosting.Lifetime;
 using Granary.Hosting.Membership;
-using Granary.Hosting.OrleansClients;
+using Granary.Hosting.Stores;
 using Granary.Orleans;
 using Granary.Settings;
-using Granary.Streams.Registry;
 using Granary.WebConsole.GrainDashboard;
 using Orleans.Configuration;
 using Orleans.Runtime;
@@ -17,29 +14,16 @@ namespace Granary.Hosting.Startup;
 /// <summary>Composes the silo that is in the same process.</summary>
 internal static class SiloComposition
 {
-    public static void UseGranary(
-        this ISiloBuilder silo, ServerOptions options, EngineModule engine, PeerEndpoint? peer, GatewayPort? gateway)
+    public static void UseGranary(this ISiloBuilder silo, ServerOptions options, PeerNetwork network, StoreHost store)
     {
-        silo.AddGranaryGrains(new KeyRangeOptions
-        {
-            CompactionBatchLimit = options.CompactionBatchLimit,
-            CompactionSleepInterval = options.CompactionSleepInterval,
-            AutoCompaction = options.AutoCompaction,
-            LeaseCheckpoints = options.LeaseCheckpoints,
-            Time = options.Time,
-            Balancing = options.Balancing,
-            ResponseMemoryBytes = options.ResponseMemoryBytes,
-            QuotaBytes = options.QuotaBackendBytes,
-        });
+        silo.AddGranaryGrains(GrainSettings.Of(options));
         silo.Services.AddSingleton<SiloFailure>();
         silo.Services.AddSingleton<IFatalErrorHandler>(static services => services.GetRequiredService<SiloFailure>());
-        engine.ConfigureSilo(silo, peer, gateway);
-        silo.Services.AddSingleton<InProcessAdapter>().AddSingleton<IStreamStore, StreamStore>();
-        if (gateway is not null)
-        {
-            silo.Services.AddSingleton(gateway).Configure<EndpointOptions>(gateway.AddTo);
-        }
+        network.ConfigureSilo(silo);
+        StoreGrains.AddTo(silo.Services, store.Services);
 
+        // The store's services call grains, so they start after the silo and stop before it.
+        silo.Services.AddSingleton<IHostedService>(new HostedStep(store.Start, store.Stop));
         if (options.EnableGrainDashboard)
         {
             silo.AddGrainDashboard(isAlone: !options.IsCluster);

@@ -8,6 +8,7 @@ using Granary.Hosting.Startup;
 using Granary.Log.Segments;
 using Granary.Replication.Engines;
 using Granary.Replication.Raft;
+using Granary.Replication.Raft.Network;
 using Granary.Settings;
 using Microsoft.Extensions.Hosting.Systemd;
 
@@ -45,7 +46,8 @@ internal static partial class Witness
     {
         var loggers = diagnostics.Loggers;
         var settings = RaftEngineSettings.Of(options, directory.Raft, SiloTls.Load(options.ListenPeerUrls[0], options, loggers));
-        using var engine = await RaftEngine.Start(settings, store: null, loggers, cancellationToken);
+        using var port = new PeerPort(RaftEngineSettings.EndPointsOf(options));
+        using var engine = await RaftEngine.Start(settings, port, store: null, loggers, cancellationToken);
         await using var monitoring = await WitnessMonitoring.Start(options, engine, diagnostics.Meters, loggers, cancellationToken);
         engine.WaitUntilJoined(cancellationToken);
         LogReady(diagnostics.Logger, ProductVersion.Granary, engine.MemberId, engine.Location);

@@ -1,8 +1,6 @@
 using System.Diagnostics.Metrics;
 using System.Net.Sockets;
-using Granary.Api.Calls;
 using Granary.Gateway;
-using Granary.Hosting.Data;
 using Granary.Hosting.Health;
 using Granary.Hosting.Http;
 using Granary.Hosting.Metrics;
@@ -26,9 +24,8 @@ internal static class WitnessMonitoring
         }
 
         options = options with { ListenClientUrls = [], ListenClientHttpUrls = [] };
-        var builder = WebComposition.CreateBuilder(options, meters);
-        WebComposition.AddTls(builder.Services, options, () => DataDirectory.CertificatesIn(options.EffectiveDataDirectory), loggers);
-        builder.Services.AddSingleton<LongRunningCalls>();
+        var builder = ListenerComposition.CreateBuilder(options, meters);
+        SecurityComposition.AddTls(builder.Services, options, loggers);
         var app = builder.Build();
         var metrics = ((IApplicationBuilder)app).New();
         metrics.UseGranaryMetrics();

@@ -7,7 +7,12 @@ using Granary.Replication.Engines;
 namespace Granary.Replication.Raft.Network;
 
 /// <summary>Listens for other members, and shares the port between Raft and Orleans by the first bytes of each connection.</summary>
-public sealed class PeerPort : IAsyncDisposable
+/// <remarks>
+/// The server owns the port, and lends it to one Raft member. It is open only while that member runs, because a refused connection shows
+/// the other members immediately that it is down.
+/// </remarks>
+/// <param name="otherProtocol">Receives the connections that are not Raft's. Unless it returns true, the socket is closed.</param>
+public sealed class PeerPort(IEnumerable<IPEndPoint> endpoints, Func<Socket, bool>? otherProtocol = null) : IDisposable
 {
     // Orleans starts with a short little-endian length, and TLS with a record type and a version. In both, the second byte differs from the preface's.
     private const int DistinctiveBytes = 2;
@@ -18,10 +23,11 @@ public sealed class PeerPort : IAsyncDisposable
     private readonly List<Socket> _listeners = [];
     private readonly ConcurrentDictionary<Task, byte> _running = new();
     private readonly CancellationTokenSource _stopping = new();
-    private volatile Func<Socket, bool>? _otherProtocol;
+
+    public void Dispose() => _stopping.Dispose();
 
     /// <exception cref="EngineFailedException">An endpoint cannot be bound.</exception>
-    internal PeerPort(IEnumerable<IPEndPoint> endpoints)
+    internal void Open()
     {
         foreach (var endpoint in endpoints)
         {
@@ -45,10 +51,8 @@ public sealed class PeerPort : IAsyncDisposable
         }
     }
 
-    /// <summary>Sets the receiver of the connections that are not Raft's. It returns whether it has taken the socket; otherwise that is closed.</summary>
-    public void ShareWith(Func<Socket, bool> otherProtocol) => _otherProtocol = otherProtocol;
-
-    public async ValueTask DisposeAsync()
+    /// <summary>Stops listening, and ends Raft's connections.</summary>
+    internal async Task Close()
     {
         await _stopping.CancelAsync();
         _listeners.ForEach(static listener => listener.Dispose());
@@ -56,8 +60,6 @@ public sealed class PeerPort : IAsyncDisposable
         {
             await Task.WhenAll(_running.Keys).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing | ConfigureAwaitOptions.ForceYielding);
         }
-
-        _stopping.Dispose();
     }
 
     internal void Start(Func<Socket, CancellationToken, Task> serve) => _listeners.ForEach(listener => Track(Task.Run(() => Accept(listener, serve))));
@@ -100,7 +102,7 @@ public sealed class PeerPort : IAsyncDisposable
             }
             else
             {
-                isTaken = _otherProtocol?.Invoke(socket) is true;
+                isTaken = otherProtocol?.Invoke(socket) is true;
             }
         }
         catch (Exception exception) when (PeerConnection.IsFailure(exception))

@@ -1,4 +1,3 @@
-using System.Net;
 using Granary.Log.Segments;
 using Granary.Replication.Engines;
 using Granary.Replication.Roles;
@@ -22,8 +21,6 @@ public sealed record RaftEngineOptions
 
     /// <summary>Returns the settings of a journal in a directory.</summary>
     public required Func<string, SegmentLogOptions> Journal { get; init; }
-
-    public IReadOnlyList<IPEndPoint> ListenEndPoints { get; init; } = [];
 
     /// <summary>Secures the connections between members; null for none.</summary>
     public IPeerSecurity? Security { get; init; }

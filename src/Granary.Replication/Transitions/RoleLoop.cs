@@ -75,9 +75,6 @@ public sealed partial class RoleLoop : IDisposable
     /// <summary>Called with the reason, before the log fails, if the engine no longer has the record that the replica needs next.</summary>
     public Action<string>? OnOutdated { get; init; }
 
-    /// <summary>Whether the log has failed only for that reason. A new start seeds the replica again.</summary>
-    public bool IsOutdated { get; private set; }
-
     internal int Version => _logOptions.ClusterVersion();
 
     internal ulong MemberId { get; private set; }
@@ -147,7 +144,6 @@ public sealed partial class RoleLoop : IDisposable
         }
         catch (ReplicaTooOldException exception) when (OnOutdated is not null)
         {
-            IsOutdated = true;
             OnOutdated(exception.Message);
             Fail(exception.Message);
         }

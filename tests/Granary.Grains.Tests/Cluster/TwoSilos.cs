@@ -38,8 +38,8 @@ internal sealed class TwoSilos : IAsyncDisposable
         {
             var isLeader = Interlocked.Increment(ref silos) == 1;
             silo.AddGranaryGrains(options);
-            silo.Services.AddGranaryStorage(isLeader ? _leaderReplica : _followerReplica, isLeader ? Log : new InMemoryLog());
-            silo.Services.AddSingleton<ILeadership>(new FixedLeadership(isLeader));
+            var replica = isLeader ? _leaderReplica : _followerReplica;
+            silo.Services.AddGranaryStore(options, replica, isLeader ? Log : new InMemoryLog(), new FixedLeadership(isLeader));
 
             // Longer than Timeout, so that Orleans' own timeout cannot stand in for a cancellation.
             silo.Configure<SiloMessagingOptions>(static messaging => messaging.ResponseTimeout = 4 * Timeout);

@@ -112,6 +112,17 @@ public sealed class DependencyTests
         Assert.Equal(["Engines", "Witnesses"], folders.Distinct().Order());
     }
 
+    [Fact]
+    public void No_engine_module_uses_another()
+    {
+        string[] modules = ["EmbeddedModule", "MemoryModule", "PostgresModule", "RaftModule"];
+        Assert.Empty(
+            from file in Directory.GetFiles(Path.Combine(Repository.Root, "src", "Granary.Hosting", "Engines"), "*Module.cs")
+            from module in modules
+            where module != Path.GetFileNameWithoutExtension(file) && File.ReadAllText(file).Contains(module, StringComparison.Ordinal)
+            select $"{Path.GetFileName(file)} uses {module}");
+    }
+
     private static string NameOf(string project) => Path.GetFileNameWithoutExtension(project)["Granary.".Length..];
 
     private static IEnumerable<string> Below(string project) => Allowed[project].SelectMany(static lower => Below(lower).Append(lower));

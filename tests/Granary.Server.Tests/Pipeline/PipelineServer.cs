@@ -42,11 +42,7 @@ internal sealed class PipelineServer : IAsyncDisposable
             ["audit-log"] = server._auditLog,
             ["quota-backend-bytes"] = $"{QuotaBytes}",
         };
-        server._host = await GranaryHost.StartAsync(
-            settings,
-            static silo => silo.AddGranaryClient().Services
-                .AddSingleton<ILeadership, ScriptedLeadership>(),
-            Stop);
+        server._host = await GranaryHost.StartAsync(settings, static silo => ScriptedLeadership.AddTo(silo.AddGranaryClient()), Stop);
         return server;
     }
 

@@ -1,10 +1,11 @@
+using Granary.Hosting.Stores;
 using Granary.Replication.Roles;
-using Granary.Replication.Transitions;
+using Microsoft.Extensions.DependencyInjection;
 
 namespace Granary.Server.Tests.Pipeline;
 
 /// <summary>The leadership of a single server, in which a test can inject the conditions of a cluster.</summary>
-internal sealed class ScriptedLeadership(SoleLeadership real) : ILeadership
+internal sealed class ScriptedLeadership(ILeadership real) : ILeadership
 {
     public bool IsLearner { get; set; }
 
@@ -21,6 +22,15 @@ internal sealed class ScriptedLeadership(SoleLeadership real) : ILeadership
     public ulong MemberId => real.MemberId;
 
     public Leader Leader => real.Leader;
+
+    /// <summary>Replaces the leadership of a starting server's store.</summary>
+    public static void AddTo(ISiloBuilder silo)
+    {
+        var store = (StoreHost)silo.Services.Single(static service => service.ServiceType == typeof(StoreHost)).ImplementationInstance!;
+        var scripted = new ScriptedLeadership(store.Storage!.Leadership);
+        store.Registrations.AddSingleton<ILeadership>(scripted);
+        silo.Services.AddSingleton<ILeadership>(scripted);
+    }
 
     public async ValueTask<Leader> WaitForLeader(CancellationToken cancellationToken)
     {

@@ -1,0 +1,7 @@
+using Granary.Hosting.Data;
+using Granary.Replication.Transitions;
+
+namespace Granary.Hosting.Engines;
+
+/// <summary>The parts of a single server that continue as those of a member when it grows.</summary>
+internal sealed record EmbeddedStorage(DiskReplica Disk, SoleLog Log, SoleLeadership Leadership);

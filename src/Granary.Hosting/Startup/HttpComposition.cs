@@ -1,0 +1,50 @@
+using Granary.Gateway;
+using Granary.Gateway.PlainKeys;
+using Granary.Hosting.GrpcTransport;
+using Granary.Hosting.Health;
+using Granary.Hosting.Http;
+using Granary.Hosting.Metrics;
+using Granary.Hosting.Stores;
+using Granary.Settings;
+using Granary.Storage.Replicas;
+using Granary.WebConsole;
+
+namespace Granary.Hosting.Startup;
+
+/// <summary>Composes the handlers of the client ports: gRPC, JSON, plain keys, the console, health and metrics.</summary>
+internal static class HttpComposition
+{
+    public static void AddTo(IServiceCollection services, ServerOptions options)
+    {
+        if (options.EnableConsole)
+        {
+            services.AddGranaryConsole(
+                new ConsoleOptions(options.ConsoleReadOnly, options.EnableGrpcGateway, options.EnableGrainDashboard, options.Name));
+        }
+
+        services.AddSingleton<HealthMetrics>();
+        services.AddSingleton<HealthEndpoints>();
+        services.AddSingleton<GatewayEndpoint>();
+        services.AddSingleton<PlainKeysEndpoint>();
+        GrpcEndpoint.Register(services, ApiSettings.Of(options).MaxMessageBytes);
+    }
+
+    public static HttpDispatcher CreateDispatcher(WebApplication app, ServerOptions options)
+    {
+        var services = app.Services;
+        var metrics = ((IApplicationBuilder)app).New();
+        metrics.UseGranaryMetrics();
+
+        // The console loads its files on first use.
+        var handlers = new HttpHandlers(
+            services.GetRequiredService<GrpcEndpoint>().Serve,
+            metrics.Build(),
+            options.EnableGrpcGateway ? services.GetRequiredService<GatewayEndpoint>().Serve : null,
+            options.EnableGrpcGateway ? services.GetRequiredService<PlainKeysEndpoint>().Serve : null,
+            options.EnableConsole ? http => services.GetRequiredService<ConsoleEndpoint>().Serve(http) : null);
+        var health = services.GetRequiredService<HealthEndpoints>();
+        var replica = services.GetRequiredService<Replica>();
+        var logger = services.GetRequiredService<ILoggerFactory>().CreateLogger(HttpDispatcher.LogCategory);
+        return new HttpDispatcher(handlers, health, options, () => replica.State.Auth.IsEnabled, logger);
+    }
+}

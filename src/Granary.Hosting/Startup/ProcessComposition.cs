@@ -1,0 +1,34 @@
+using Granary.Hosting.Engines;
+using Granary.Hosting.Lifetime;
+using Granary.Hosting.Stores;
+using Granary.Hosting.Tracing;
+using Microsoft.Extensions.Hosting.Systemd;
+
+namespace Granary.Hosting.Startup;
+
+/// <summary>Registers the services of the process that need no open store. Hosted services start in this order, and Kestrel last.</summary>
+internal static class ProcessComposition
+{
+    public static WebApplicationBuilder CreateBuilder(ServerContext server, PeerNetwork network, StoreHost store)
+    {
+        var options = server.Options;
+        var builder = ListenerComposition.CreateBuilder(options, server.Diagnostics.Meters);
+        var services = builder.Services;
+        services.AddSingleton(options).AddSingleton(server.Restart).AddSingleton(store);
+        services.AddSingleton<IHostedService>(new HostedStep(_ => store.StartBackup(), _ => store.StopBackup()));
+        builder.UseOrleans(silo => silo.UseGranary(options, network, store));
+        if (server.IsProgram)
+        {
+            // Notifies systemd of readiness and shutdown. The configured log format is kept.
+            services.AddSystemd();
+            services.AddSingleton<ISystemdNotifier, RestartingNotifier>();
+
+            // This service forces garbage collections, a decision that an embedding application makes for itself.
+            services.AddHostedService<MemoryReturn>();
+        }
+
+        HttpComposition.AddTo(services, options);
+        services.AddGranaryTracing(options.Tracing);
+        return builder;
+    }
+}

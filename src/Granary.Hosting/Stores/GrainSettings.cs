@@ -1,0 +1,20 @@
+using Granary.Grains.KeyRanges;
+using Granary.Settings;
+
+namespace Granary.Hosting.Stores;
+
+/// <summary>Translates a server's settings for the grains.</summary>
+internal static class GrainSettings
+{
+    public static KeyRangeOptions Of(ServerOptions options) => new()
+    {
+        CompactionBatchLimit = options.CompactionBatchLimit,
+        CompactionSleepInterval = options.CompactionSleepInterval,
+        AutoCompaction = options.AutoCompaction,
+        LeaseCheckpoints = options.LeaseCheckpoints,
+        Time = options.Time,
+        Balancing = options.Balancing,
+        ResponseMemoryBytes = options.ResponseMemoryBytes,
+        QuotaBytes = options.QuotaBackendBytes,
+    };
+}

@@ -1,0 +1,43 @@
+using Granary.Api.Identity;
+using Granary.Api.Registration;
+using Granary.Grains.Hosting;
+using Granary.Grains.Identity;
+using Granary.Hosting.Data;
+using Granary.Hosting.Engines;
+using Granary.Hosting.InProcess;
+using Granary.Hosting.Lifetime;
+using Granary.Mvcc.Auth;
+using Granary.Security.Jwt;
+using Granary.Settings;
+using Granary.Streams.Registry;
+
+namespace Granary.Hosting.Stores;
+
+/// <summary>Registers the services of one store.</summary>
+internal static class StoreComposition
+{
+    /// <summary>Hosted services start in this order.</summary>
+    /// <exception cref="SettingsException">The keys for tokens cannot be used.</exception>
+    public static void AddTo(IServiceCollection services, ServerContext server, EngineModule engine, ServerStorage storage)
+    {
+        var options = server.Options;
+        services.AddSingleton(options).AddSingleton(storage.TemporarySpace);
+        services.AddGranaryStore(GrainSettings.Of(options), storage.Replica, storage.Log, storage.Leadership);
+        engine.AddStoreServices(services);
+        services.AddGranaryApi(ApiSettings.Of(options));
+        services.AddSingleton<InProcessAdapter>().AddSingleton<IStreamStore, StreamStore>();
+        AddTokens(services, options, server.Diagnostics.Loggers);
+        BackupService.AddTo(services, options);
+    }
+
+    private static void AddTokens(IServiceCollection services, ServerOptions options, ILoggerFactory loggers)
+    {
+        var simple = new SimpleTokens(options.AuthTokenTtl, TimeProvider.System);
+        ITokens tokens = options.Jwt is { } jwt ? new JwtTokens(jwt, TimeProvider.System, loggers.CreateLogger<JwtTokens>()) : simple;
+        services.AddSingleton(tokens).AddSingleton<ISessions>(simple);
+        if (options.Issuers.Count > 0)
+        {
+            services.AddSingleton<ExternalTokens>();
+        }
+    }
+}
