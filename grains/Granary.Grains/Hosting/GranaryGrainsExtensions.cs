@@ -25,17 +25,39 @@ namespace Granary.Grains.Hosting;
 /// <summary>Registers Granary's grains with a silo.</summary>
 public static class GranaryGrainsExtensions
 {
-    /// <summary>Adds the grains. <see cref="AddGranaryStorage(IServiceCollection, Replica, ICommitLog)"/> adds the storage that they use.</summary>
+    /// <summary>Adds what the grains need once per process: serializers, placement, stream providers and budgets.</summary>
     public static ISiloBuilder AddGranaryGrains(this ISiloBuilder silo, KeyRangeOptions options)
     {
         var services = silo.Services;
         services.TryAddSingleton(TimeProvider.System);
         services.TryAddSingleton(static provider => new LeaseClock(provider.GetRequiredService<TimeProvider>()));
-        services.AddSingleton(options);
-        services.AddMetrics().AddSingleton<KeyRangeMetrics>().AddSingleton<WatchMetrics>().AddSingleton<LeaseMetrics>();
-        services.AddSingleton<LatchTable>();
+        services.AddMetrics();
         services.AddSingleton(new ScanSlots(2 * Environment.ProcessorCount, options.MaxWaitingScans));
         services.AddSingleton(new ResponseBudget(options.ResponseMemoryBytes, Environment.ProcessorCount));
+        services.AddSingleton(new WatchBudget(options.ResponseMemoryBytes / 2));
+        services.AddGranarySerialization();
+        silo.AddGranaryStreams();
+        services.AddSingleton<GrainHomes>();
+        services.AddPlacementDirector<LeaderPlacementStrategy, LeaderPlacementDirector>();
+        services.AddPlacementDirector<SiloPlacementStrategy, SiloPlacementDirector>();
+        silo.AddGrainDirectory(
+            KeyedGrainDirectory.OfTerms, static (provider, _) => new KeyedGrainDirectory(provider.GetRequiredService<GrainHomes>().OfTerm));
+        silo.AddGrainDirectory(KeyedGrainDirectory.OfThisSilo, static (provider, _) =>
+        {
+            var here = provider.GetRequiredService<ILocalSiloDetails>().SiloAddress;
+            return new KeyedGrainDirectory(_ => here);
+        });
+        silo.AddGrainDirectory(KeyedGrainDirectory.OfSilos, static (_, _) => new KeyedGrainDirectory(GrainHomes.OfSilo));
+        return silo;
+    }
+
+    /// <summary>Adds the services of one store's grains. The caller has opened the storage, and closes it.</summary>
+    public static IServiceCollection AddGranaryStore(
+        this IServiceCollection services, KeyRangeOptions options, Replica replica, ICommitLog log, ILeadership leadership)
+    {
+        services.AddSingleton(options).AddSingleton(replica).AddSingleton(log).AddSingleton(leadership);
+        services.AddSingleton<KeyRangeMetrics>().AddSingleton<WatchMetrics>().AddSingleton<LeaseMetrics>();
+        services.AddSingleton<LatchTable>();
         services.AddSingleton<CompactionWorker>();
         services.AddSingleton<IHostedService>(provider => provider.GetRequiredService<CompactionWorker>());
         services.AddSingleton(options.AutoCompaction);
@@ -43,37 +65,20 @@ public static class GranaryGrainsExtensions
         services.AddSingleton(options.Balancing);
         services.AddHostedService<RangeBalancer>();
         services.AddSingleton<RequestSamples>().AddSingleton<MemberLoads>().AddHostedService<UsageScans>();
-        services.AddGranarySerialization();
-        services.AddSingleton(new WatchBudget(options.ResponseMemoryBytes / 2)).AddSingleton<WatchStreams>();
-        silo.AddGranaryStreams();
+        services.AddSingleton<WatchStreams>();
         services.AddHostedService<LeaseStart>();
         services.AddSingleton<ForwardedWrites>();
         services.AddSingleton<RangeWriters>();
         services.AddSingleton<KeyReads>();
         services.AddSingleton<ReplicaMaintenance>();
-        services.AddSingleton<GrainHomes>().AddSingleton<OtherReplicas>();
-        services.AddPlacementDirector<LeaderPlacementStrategy, LeaderPlacementDirector>();
-        services.AddPlacementDirector<SiloPlacementStrategy, SiloPlacementDirector>();
-        silo.AddGrainDirectory(HomeDirectory.OfTerms, static (provider, _) => new HomeDirectory(provider.GetRequiredService<GrainHomes>().OfTerm));
-        silo.AddGrainDirectory(HomeDirectory.OfThisSilo, static (provider, _) =>
-        {
-            var here = provider.GetRequiredService<ILocalSiloDetails>().SiloAddress;
-            return new HomeDirectory(_ => here);
-        });
-        silo.AddGrainDirectory(HomeDirectory.OfSilos, static (_, _) => new HomeDirectory(GrainHomes.OfSilo));
-        return silo;
+        services.AddSingleton<OtherReplicas>();
+        return services;
     }
 
-    /// <summary>Adds the replica and the log of a server that is not part of a cluster. The caller has opened them, and closes them.</summary>
-    public static IServiceCollection AddGranaryStorage(this IServiceCollection services, Replica replica, ICommitLog log) =>
-        services.AddSingleton(replica).AddSingleton(log).AddSingleton<SoleLeadership>()
-            .AddSingleton<ILeadership>(static provider => provider.GetRequiredService<SoleLeadership>());
-
-    /// <summary>Adds the replica, the roles and the engine of a cluster member. The caller has opened them, and closes them.</summary>
-    public static IServiceCollection AddGranaryStorage(this IServiceCollection services, Replica replica, RoleLoop roles, IClusterEngine engine)
+    /// <summary>Adds the roles and the engine of a store that has several members. The caller has opened them, and closes them.</summary>
+    public static IServiceCollection AddGranaryReplication(this IServiceCollection services, RoleLoop roles, IClusterEngine engine)
     {
-        services.AddSingleton(replica).AddSingleton(roles).AddSingleton(roles.Log).AddSingleton(roles.Leadership).AddSingleton(engine).AddSingleton(engine.Members);
-        engine.AddMembershipTable(services);
+        services.AddSingleton(roles).AddSingleton(engine).AddSingleton(engine.Members);
         if (roles.Relay is { } relay)
         {
             services.AddSingleton(relay).AddHostedService<ReplicationWorker>();

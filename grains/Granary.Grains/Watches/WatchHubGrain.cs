@@ -27,7 +27,7 @@ namespace Granary.Grains.Watches;
 /// subscriptions from the manifest of any member.
 /// </para>
 /// </remarks>
-[Reentrant, KeepAlive, SiloPlacement, GrainDirectory(HomeDirectory.OfSilos), ImplicitStreamSubscription(CommitStream.WatchNamespace)]
+[Reentrant, KeepAlive, SiloPlacement, GrainDirectory(KeyedGrainDirectory.OfSilos), ImplicitStreamSubscription(CommitStream.WatchNamespace)]
 internal sealed partial class WatchHubGrain(
     Replica replica,
     ILeadership leadership,

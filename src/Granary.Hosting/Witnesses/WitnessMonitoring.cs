@@ -1,8 +1,6 @@
 using System.Diagnostics.Metrics;
 using System.Net.Sockets;
-using Granary.Api.Calls;
 using Granary.Gateway;
-using Granary.Hosting.Data;
 using Granary.Hosting.Health;
 using Granary.Hosting.Http;
 using Granary.Hosting.Metrics;
@@ -26,15 +24,15 @@ internal static class WitnessMonitoring
         }
 
         options = options with { ListenClientUrls = [], ListenClientHttpUrls = [] };
-        var builder = WebComposition.CreateBuilder(options, meters);
-        WebComposition.AddTls(builder.Services, options, () => DataDirectory.CertificatesIn(options.EffectiveDataDirectory), loggers);
-        builder.Services.AddSingleton<LongRunningCalls>();
+        var builder = ListenerComposition.CreateBuilder(options, meters);
+        SecurityComposition.AddTls(builder.Services, options, loggers);
         var app = builder.Build();
         var metrics = ((IApplicationBuilder)app).New();
         metrics.UseGranaryMetrics();
         var handlers = new HttpHandlers(PlainText.NotFound, metrics.Build(), null, null, null);
         var health = new HealthEndpoints(new WitnessProbe(engine), new HealthMetrics(meters));
-        app.Run(new HttpFront(handlers, health, options, isAuthEnabled: static () => false, loggers.CreateLogger<HttpFront>()).Serve);
+        var logger = loggers.CreateLogger(HttpDispatcher.LogCategory);
+        app.Run(new HttpDispatcher(handlers, health, options, isAuthEnabled: static () => false, logger).Serve);
 
         app.Services.GetRequiredService<ProcessInstruments>();
         engine.Observe(meters);

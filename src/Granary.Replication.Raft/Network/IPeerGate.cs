@@ -1,4 +1,4 @@
-using Granary.Replication.Raft.Startup;
+using Granary.Replication.Engines;
 using Granary.Replication.Raft.Wire;
 
 namespace Granary.Replication.Raft.Network;

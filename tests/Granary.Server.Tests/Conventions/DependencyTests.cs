@@ -27,9 +27,9 @@ public sealed class DependencyTests
         ["Api"] = ["Grains", "Backup"],
         ["Gateway"] = ["Api"],
         ["Console"] = ["Gateway", "Client"],
-        ["Settings"] = ["Api", "Replication.Postgres", "Replication.Raft"],
-        ["Security"] = ["Settings", "Client"],
-        ["Hosting"] = ["Console", "Orleans.Client", "Security"],
+        ["Settings"] = ["Backup"],
+        ["Security"] = ["Settings"],
+        ["Hosting"] = ["Console", "Orleans.Client", "Security", "Replication.Postgres", "Replication.Raft"],
         ["Server"] = ["Hosting"],
         ["Testing"] = ["Server"],
         ["Orleans.Client"] = ["Client"],
@@ -110,6 +110,17 @@ public sealed class DependencyTests
             .Where(file => names.Any(File.ReadAllText(file).Contains))
             .Select(file => Path.GetRelativePath(hosting, file).Split(Path.DirectorySeparatorChar)[0]);
         Assert.Equal(["Engines", "Witnesses"], folders.Distinct().Order());
+    }
+
+    [Fact]
+    public void No_engine_module_uses_another()
+    {
+        string[] modules = ["EmbeddedModule", "MemoryModule", "PostgresModule", "RaftModule"];
+        Assert.Empty(
+            from file in Directory.GetFiles(Path.Combine(Repository.Root, "src", "Granary.Hosting", "Engines"), "*Module.cs")
+            from module in modules
+            where module != Path.GetFileNameWithoutExtension(file) && File.ReadAllText(file).Contains(module, StringComparison.Ordinal)
+            select $"{Path.GetFileName(file)} uses {module}");
     }
 
     private static string NameOf(string project) => Path.GetFileNameWithoutExtension(project)["Granary.".Length..];

@@ -1,0 +1,70 @@
+using System.Runtime.CompilerServices;
+using Google.Protobuf;
+using Granary.Client;
+using Granary.Client.Connections;
+using Granary.Hosting.InProcess;
+using Granary.Protos;
+using Grpc.Core;
+using Orleans.Runtime;
+
+namespace Granary.Server.InProcess;
+
+/// <summary>The client's transport inside a server. It calls the in-process adapter.</summary>
+internal sealed class InProcessCalls(InProcessAdapter adapter, InClusterClientOptions options, TimeProvider time)
+    : DirectCalls(options.CallTimeout, time)
+{
+    private readonly CallOrigin _origin = CallOrigin.InProcess(options.UserName);
+
+    protected override bool IsRetryable(CallKind kind, RpcException failure, int attempt) => !adapter.IsStopping && base.IsRetryable(kind, failure, attempt);
+
+    // The hub retains the keys, whose arrays belong to the caller.
+    public override IAsyncEnumerable<WatchPart> Watch(WatchCreateRequest request, CancellationToken cancellationToken) =>
+        Stream(WatchMethod, new WatchRequest { CreateRequest = Copy(request) }, static response => WatchPart.Of((WatchResponse)response), cancellationToken);
+
+    // Copy each response, because the service reuses a blob's buffer.
+    public override IAsyncEnumerable<SnapshotResponse> Snapshot(SnapshotRequest request, CancellationToken cancellationToken) =>
+        Stream(SnapshotMethod, request, static response => Copy((SnapshotResponse)response), cancellationToken);
+
+    protected override async Task<TResponse> Attempt<TRequest, TResponse>(
+        UnaryMethod<TRequest, TResponse> method, TRequest request, TimeSpan timeout, CancellationToken cancellationToken)
+    {
+        using var ends = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
+        ends.CancelAfter(timeout);
+
+        // The caller's request context must not flow to the server or to other grains.
+        RequestContext.Clear();
+        using var call = new InProcessCall(method.Grpc.FullName, _origin, requiresLeader: false, ends.Token, cancellationToken);
+
+        // Copy a write: the store retains what it is given, and the caller still owns its arrays.
+        return (TResponse)await adapter.Call(method.Kind == CallKind.Write ? Copy(request) : request, call).ConfigureAwait(false);
+    }
+
+    private async IAsyncEnumerable<T> Stream<T>(string method, IMessage request, Func<IMessage, T> convert, [EnumeratorCancellation] CancellationToken cancellationToken)
+    {
+        var stream = new InProcessStream<T>(adapter, method, request, _origin, convert, cancellationToken);
+        await using var _ = stream.ConfigureAwait(false);
+        while (true)
+        {
+            try
+            {
+                if (!await stream.Responses.WaitToReadAsync(cancellationToken).ConfigureAwait(false))
+                {
+                    yield break;
+                }
+            }
+            catch (RpcException exception)
+            {
+                cancellationToken.ThrowIfCancellationRequested();
+                throw Failures.Exception(exception, mayHaveHappened: false);
+            }
+
+            while (stream.Responses.TryRead(out var next))
+            {
+                yield return next;
+            }
+        }
+    }
+
+    private static T Copy<T>(T message)
+        where T : IMessage => (T)message.Descriptor.Parser.ParseFrom(message.ToByteArray());
+}
