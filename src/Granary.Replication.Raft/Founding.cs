@@ -95,8 +95,17 @@ public static partial class Founding
             if (isRelated && row is not null && !row.HasStarted())
             {
                 // A founder that is late must still be able to vote in the first election, so it starts its log as the others did if it knows how.
-                var founding = row.Id != ownId ? null : cluster!.ClusterId == own.ClusterId ? own : cluster.Sequence == 1 ? cluster : null;
-                await (founding is null ? options.Directory.Create(NewIdentity(options, row.Id, cluster!), options.Journal, bootstrap: null) : Found(options, founding));
+                var founding = cluster!.ClusterId == own.ClusterId ? own : cluster;
+                var knowsFirstState = ReferenceEquals(founding, own) || cluster.Sequence == 1;
+                if (row.Id == ownId && knowsFirstState)
+                {
+                    await Found(options, founding);
+                }
+                else
+                {
+                    await options.Directory.Create(NewIdentity(options, row.Id, cluster), options.Journal, bootstrap: null);
+                }
+
                 return;
             }
 
@@ -121,7 +130,9 @@ public static partial class Founding
 
         var others = state.Members.Where(row => row.Id != self.Id).ToList();
         others.ForEach(row => state.Expel(row.Id));
-        (self.IsLearner, self.IsLeaving, state.Sequence) = (false, false, state.Sequence + ForcedSequenceJump);
+        self.IsLearner = false;
+        self.IsLeaving = false;
+        state.Sequence = state.Sequence + ForcedSequenceJump;
         self.PeerUrls.Clear();
         self.PeerUrls.Add(options.PeerUrls);
         await log.ForceSoleVoter(self.Id, EntryPayload.OfState(state));

@@ -35,7 +35,11 @@ internal sealed class RaftMember : IAsyncDisposable
     /// <summary>Takes an open log and an open port, and closes both at its end.</summary>
     public RaftMember(RaftEngineOptions options, Identity identity, RaftLog log, PeerPort port, ILogger logger)
     {
-        (Options, Identity, Log, Port, _logger) = (options, identity, log, port, logger);
+        Options = options;
+        Identity = identity;
+        Log = log;
+        Port = port;
+        _logger = logger;
         View = new ClusterView(log, identity.Cluster);
         Published = new PublishedIndex(log);
         _gate = new PeerGate(options, identity, View, Outcome);
@@ -180,7 +184,8 @@ internal sealed class RaftMember : IAsyncDisposable
     // The stored timeout must cover every promise in force: a longer one is stored before the first promise, and a shorter one after the last long promise.
     private async Task StoreElectionTimeout(CancellationToken stopping)
     {
-        var (previous, current) = (_raft.PreviousElectionTimeout, Options.Times.ElectionTimeout);
+        var previous = _raft.PreviousElectionTimeout;
+        var current = Options.Times.ElectionTimeout;
         if (current != previous)
         {
             await Task.Delay(current < previous ? previous : TimeSpan.Zero, stopping);

@@ -24,7 +24,8 @@ public sealed class Signal
         lock (_gate)
         {
             _next?.SetResult();
-            (_next, _isPending) = (null, true);
+            _next = null;
+            _isPending = true;
             Monitor.Pulse(_gate);
         }
     }

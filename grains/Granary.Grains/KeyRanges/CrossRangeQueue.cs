@@ -59,7 +59,8 @@ internal sealed class CrossRangeQueue(KeyRangeOptions options, Func<List<Pending
     private void StartWaiting()
     {
         var entries = _waiting;
-        (_waiting, _waitingBytes) = ([], 0);
+        _waiting = [];
+        _waitingBytes = 0;
         _claimed.Clear();
         _running.ForEach(batch => _claimed.UnionWith(batch.Ranges));
         var ready = new List<Batch>();

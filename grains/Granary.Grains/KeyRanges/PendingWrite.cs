@@ -87,7 +87,8 @@ internal sealed class PendingWrite : IDisposable
     /// </summary>
     public bool TryEvaluate(BatchEvaluation evaluation)
     {
-        (_response, _error) = (null, null);
+        _response = null;
+        _error = null;
         evaluation.OnRead = _reservation?.NewCounter();
         using var span = GrainTrace.StartWork("evaluate", Trace);
         try

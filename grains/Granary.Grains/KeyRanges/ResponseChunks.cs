@@ -64,6 +64,7 @@ public sealed class ResponseChunks(ResponseBudget budget) : IBufferWriter<byte>
             _full.Enqueue((_current, _length));
         }
 
-        (_current, _length) = ([], 0);
+        _current = [];
+        _length = 0;
     }
 }

@@ -43,7 +43,8 @@ internal sealed class WriteQueue(int maxRequests, long maxBytes, int maxBatchByt
 
             lane.Writes.Enqueue(write);
             lane.Bytes += write.SizeBytes;
-            (wasIdle, _isIdle) = (_isIdle, false);
+            wasIdle = _isIdle;
+            _isIdle = false;
         }
 
         metrics.Queued.Add(1);
@@ -55,19 +56,23 @@ internal sealed class WriteQueue(int maxRequests, long maxBytes, int maxBatchByt
     {
         lock (_gate)
         {
-            return _isIdle = Count == 0;
+            _isIdle = Count == 0;
+            return _isIdle;
         }
     }
 
     /// <summary>Takes the next batch in order, and drops canceled writes. The size limit never excludes the first write.</summary>
     public void TakeBatch(List<PendingWrite> batch)
     {
-        var (bytes, before) = (0, batch.Count);
-        var (taken, dropped) = (0, 0);
+        var bytes = 0;
+        var before = batch.Count;
+        var taken = 0;
+        var dropped = 0;
         lock (_gate)
         {
             var isTurnOfLarge = _large.Writes.Count > 0 && (_lastTaken != _large || _small.Writes.Count == 0);
-            var lane = _lastTaken = isTurnOfLarge ? _large : _small;
+            var lane = isTurnOfLarge ? _large : _small;
+            _lastTaken = lane;
             while (lane.Writes.TryPeek(out var next) && (batch.Count == before || bytes + next.SizeBytes <= maxBatchBytes))
             {
                 lane.Writes.Dequeue();

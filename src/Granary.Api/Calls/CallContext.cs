@@ -48,7 +48,12 @@ internal abstract class CallContext(string method)
     public abstract IPEndPoint? RemoteEndPoint { get; }
 
     /// <summary>The origin of the call, in gRPC's notation.</summary>
-    public virtual string Peer => RemoteEndPoint is not { } remote ? "unknown" : $"{(remote.AddressFamily == AddressFamily.InterNetwork ? "ipv4" : "ipv6")}:{remote}";
+    public virtual string Peer => RemoteEndPoint switch
+    {
+        null => "unknown",
+        { AddressFamily: AddressFamily.InterNetwork } remote => $"ipv4:{remote}",
+        var remote => $"ipv6:{remote}",
+    };
 
     /// <summary>The caller, if the adapter vouches for it. Such a call needs no token.</summary>
     public virtual Caller? TrustedCaller => null;
@@ -57,9 +62,14 @@ internal abstract class CallContext(string method)
     public virtual string? CertificateUser => null;
 
     /// <summary>The auth token, or null.</summary>
-    public string? Token => (Metadata(TokenKey) ?? Metadata("authorization")) is not { } given ? null
-        : given.StartsWith(BearerPrefix, StringComparison.Ordinal) ? given[BearerPrefix.Length..]
-        : given;
+    public string? Token
+    {
+        get
+        {
+            var given = Metadata(TokenKey) ?? Metadata("authorization");
+            return given?.StartsWith(BearerPrefix, StringComparison.Ordinal) is true ? given[BearerPrefix.Length..] : given;
+        }
+    }
 
     /// <summary>Set by the pipeline if the call has an identity provider's token, or is a login with one.</summary>
     public TokenVerdict? ExternalToken { get; set; }

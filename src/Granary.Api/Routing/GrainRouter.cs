@@ -122,7 +122,13 @@ internal sealed class GrainRouter(IGrainFactory grains, RangeWriters writers, Ke
     {
         var map = replica.State.Ranges!;
         var route = _route;
-        return route is not null && route.Term == term && ReferenceEquals(route.Map, map) ? route : _route = new Route(grains, writers, term, map);
+        if (route is null || route.Term != term || !ReferenceEquals(route.Map, map))
+        {
+            route = new Route(grains, writers, term, map);
+            _route = route;
+        }
+
+        return route;
     }
 
     // A range's references are created on first use, so that idle ranges cost nothing.

@@ -81,10 +81,15 @@ internal sealed class GrpcEndpoint
         return route.Serve(http);
     }
 
-    private RequestDelegate HandlerOf(string path, RpcMethods methods, RequestPipeline pipeline) =>
-        LeanPaths.Contains(path) ? new LeanMethod(methods[path], pipeline, _metrics, ServeApi).Serve
-        : methods.All.Any(method => method.Path == path) ? ServeApi
-        : ServeStandard;
+    private RequestDelegate HandlerOf(string path, RpcMethods methods, RequestPipeline pipeline)
+    {
+        if (LeanPaths.Contains(path))
+        {
+            return new LeanMethod(methods[path], pipeline, _metrics, ServeApi).Serve;
+        }
+
+        return methods.All.Any(method => method.Path == path) ? ServeApi : ServeStandard;
+    }
 
     private async Task ServeApi(HttpContext http)
     {
@@ -104,7 +109,8 @@ internal sealed class GrpcEndpoint
     // Health checks and reflection, which their libraries serve.
     private async Task ServeStandard(HttpContext http)
     {
-        var (start, counters) = (Stopwatch.GetTimestamp(), CountStart(http));
+        var start = Stopwatch.GetTimestamp();
+        var counters = CountStart(http);
         try
         {
             await http.GetEndpoint()!.RequestDelegate!(http);
@@ -129,7 +135,8 @@ internal sealed class GrpcEndpoint
             return $"malformed method name: \"{path}\"";
         }
 
-        var (service, prefix) = (path[1..slash], path[..(slash + 1)]);
+        var service = path[1..slash];
+        var prefix = path[..(slash + 1)];
         return _routes.Keys.Any(known => known.StartsWith(prefix, StringComparison.Ordinal))
             ? $"unknown method {path[prefix.Length..]} for service {service}"
             : $"unknown service {service}";

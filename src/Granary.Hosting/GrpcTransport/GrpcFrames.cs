@@ -44,7 +44,8 @@ internal static class GrpcFrames
         var reader = new SequenceReader<byte>(buffer);
         var length = 0;
         var isThere = reader.TryRead(out var flag) && reader.TryReadBigEndian(out length);
-        (isCompressed, size) = (flag != 0, (uint)length);
+        isCompressed = flag != 0;
+        size = (uint)length;
         return isThere;
     }
 

@@ -13,7 +13,14 @@ public sealed class LearnerFeed
     private readonly TermNumber _term;
     private RaftIndex _next;
 
-    internal LearnerFeed(PeerLink link, RaftLog log, RaftOptions options, TermNumber term) => (_link, _log, _options, _term, _next) = (link, log, options, term, log.CommitIndex + 1);
+    internal LearnerFeed(PeerLink link, RaftLog log, RaftOptions options, TermNumber term)
+    {
+        _link = link;
+        _log = log;
+        _options = options;
+        _term = term;
+        _next = log.CommitIndex + 1;
+    }
 
     /// <summary>Sends the next entries, the base or a heartbeat.</summary>
     /// <returns>Whether the member still lacks entries that were committed before this call.</returns>

@@ -20,7 +20,8 @@ internal sealed class QuorumCheck(RaftLog log, RaftOptions options, TermNumber t
     public async Task<bool> Run(CancellationToken cancellationToken)
     {
         var voters = log.Voters.Ids;
-        var (missing, asked) = (voters.Where(id => id != options.MemberId).ToList(), new HashSet<ulong>());
+        var missing = voters.Where(id => id != options.MemberId).ToList();
+        var asked = new HashSet<ulong>();
         while (2 * missing.Count >= voters.Count)
         {
             foreach (var id in missing.Where(id => !_pings.ContainsKey(id)))

@@ -20,7 +20,13 @@ public sealed class RaftNode : IAsyncDisposable
     private readonly Lock _gate = new();
     private RaftTerm? _term;
 
-    private RaftNode(RaftLog log, RaftOptions options, LibraryCluster cluster, RequestHandler handler) => (_log, _options, _cluster, _handler) = (log, options, cluster, handler);
+    private RaftNode(RaftLog log, RaftOptions options, LibraryCluster cluster, RequestHandler handler)
+    {
+        _log = log;
+        _options = options;
+        _cluster = cluster;
+        _handler = handler;
+    }
 
     /// <summary>Starts a member. The caller disposes of the log after the node.</summary>
     public static async Task<RaftNode> Start(
@@ -70,7 +76,8 @@ public sealed class RaftNode : IAsyncDisposable
         var turn = _options.Times.HeartbeatInterval * 0.4;
         var rank = voters.IndexOf(_options.MemberId) + (_options.IsReluctant ? voters.Count : 0);
         await Task.Delay(turn * (Math.Max(rank, 0) + 0.1), cancellationToken);
-        var (pause, seenTerm) = (turn * voters.Count, term);
+        var pause = turn * voters.Count;
+        var seenTerm = term;
         for (var attempt = 1; (attempt <= QuickAttempts || pause < _options.Times.ElectionTimeout / 2) && MaySucceed(); attempt++)
         {
             // An attempt aborts an election in progress, which may only be waiting for a disk. After a long pause, the vote was split.

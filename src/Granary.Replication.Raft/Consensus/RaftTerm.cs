@@ -20,7 +20,11 @@ public sealed class RaftTerm
 
     internal RaftTerm(LibraryCluster cluster, RaftLog log, RaftOptions options, TermNumber number, CancellationToken lost)
     {
-        (_cluster, _log, _options, Number, Lost) = (cluster, log, options, number, lost);
+        _cluster = cluster;
+        _log = log;
+        _options = options;
+        Number = number;
+        Lost = lost;
         _lease = new LeaderLease(options.Times.ElectionTimeout, options.Clock, lost);
         _confirmation = new LeaderConfirmation(new QuorumCheck(log, options, number, cluster.NewPingLink).Run, _lease, options.Times, lost);
         _pipeline = new ReplicationPipeline(cluster, log, options, number, lost);
@@ -172,7 +176,8 @@ public sealed class RaftTerm
         {
             while (true)
             {
-                var (sentAt, voters) = (_options.Clock.GetTimestamp(), _log.Voters);
+                var sentAt = _options.Clock.GetTimestamp();
+                var voters = _log.Voters;
                 await _cluster.ForceReplicationAsync(Lost);
                 Lost.ThrowIfCancellationRequested();
                 _lease.Extend(sentAt,

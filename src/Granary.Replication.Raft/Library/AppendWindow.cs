@@ -54,7 +54,8 @@ internal sealed class AppendWindow(ulong member, PeerLink link, RaftLog log, Mem
         {
             if (term > _term || (term == _term && (index > _sent || index == 0)))
             {
-                (_term, _sent) = (term, index);
+                _term = term;
+                _sent = index;
             }
         }
     }
@@ -80,7 +81,9 @@ internal sealed class AppendWindow(ulong member, PeerLink link, RaftLog log, Mem
                     return;
                 }
 
-                (_sent, _requests, _bytes) = (end, _requests + 1, _bytes + request.PayloadBytes);
+                _sent = end;
+                _requests = _requests + 1;
+                _bytes = _bytes + request.PayloadBytes;
                 _latest = Exchange(request, onAccepted, lost);
             }
         }
@@ -95,7 +98,8 @@ internal sealed class AppendWindow(ulong member, PeerLink link, RaftLog log, Mem
         var isCongested = Stopwatch.GetElapsedTime(start) > CongestedRoundTrips * progress.RoundTripOf(member);
         lock (_gate)
         {
-            (_requests, _bytes) = (_requests - 1, _bytes - request.PayloadBytes);
+            _requests = _requests - 1;
+            _bytes = _bytes - request.PayloadBytes;
             _limit = Math.Clamp(_limit + (isCongested ? -1 : 1), MinRequests, MaxRequests);
             _sent = isAccepted || _term != request.Term ? _sent : 0;
         }

@@ -38,7 +38,12 @@ internal sealed class LibraryCluster : RaftCluster<Peer>
     {
         AuditTrail = state;
         LibraryTimers<Peer>.LastLeaderContact(this) = LibraryTimers<Peer>.Never;
-        (_state, _log, _options, _transport, _promise, _logger) = (state, log, options, transport, promise, logger);
+        _state = state;
+        _log = log;
+        _options = options;
+        _transport = transport;
+        _promise = promise;
+        _logger = logger;
     }
 
     public Safeguards Safeguards => _log.Safeguards;

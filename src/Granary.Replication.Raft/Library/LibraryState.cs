@@ -46,7 +46,8 @@ internal sealed class LibraryState : WriteAheadLog, IPersistentState
     {
         var state = (LibraryState)RuntimeHelpers.GetUninitializedObject(typeof(LibraryState));
         GC.SuppressFinalize(state);
-        (state._log, state._options) = (log, options);
+        state._log = log;
+        state._options = options;
         return state;
     }
 

@@ -181,11 +181,13 @@ internal sealed class Peer(LibraryCluster cluster, RaftLog log, ulong memberId, 
         {
             request = empty;
         }
-        else if (!batch.IsPartial && end < log.LastIndex
-            && log.Read(request.PreviousIndex + 1, RaftIndex.MaxValue, options.MaxBatchBytes).Entries is var all
-            && all.Count > request.Entries.Count)
+        else if (!batch.IsPartial && end < log.LastIndex)
         {
-            request = request with { Entries = all };
+            var all = log.Read(request.PreviousIndex + 1, RaftIndex.MaxValue, options.MaxBatchBytes).Entries;
+            if (all.Count > request.Entries.Count)
+            {
+                request = request with { Entries = all };
+            }
         }
 
         // A silent voter is known as such once its vote has timed out, which is much sooner than this request would.

@@ -91,10 +91,20 @@ internal sealed class ClusterStateClient(
     }
 
     // A member to which no leader sends heartbeats, such as one that has just been added, has to ask all.
-    private IEnumerable<ulong> Candidates() =>
-        leadership.Seat is not null ? [options.MemberId]
-        : contact.LastRequest.IsWithin(Times.ElectionTimeout / 2) && contact.Leader is { HasResigned: false } leader ? [leader.MemberId]
-        : view.Latest.Members.Where(other => other.Id != options.MemberId && !other.IsLearner).Select(static other => other.Id);
+    private IEnumerable<ulong> Candidates()
+    {
+        if (leadership.Seat is not null)
+        {
+            return [options.MemberId];
+        }
+
+        if (contact.LastRequest.IsWithin(Times.ElectionTimeout / 2) && contact.Leader is { HasResigned: false } leader)
+        {
+            return [leader.MemberId];
+        }
+
+        return view.Latest.Members.Where(other => other.Id != options.MemberId && !other.IsLearner).Select(static other => other.Id);
+    }
 
     private async Task<StateResult?> Ask(ulong leader, PeerRequest request)
     {

@@ -41,8 +41,9 @@ internal sealed class LeaderWatch(RaftNode node, LeaderContact contact, PeerClie
         {
             var left = contact.LastRequest.RemainderOf(times.ElectionTimeout);
             await Task.Delay(left > TimeSpan.Zero ? left + TimeSpan.FromMilliseconds(1) : times.ElectionTimeout / 2, stopping);
-            if (left > TimeSpan.Zero && !contact.LastRequest.IsWithin(times.ElectionTimeout) && contact.Leader is var leader)
+            if (left > TimeSpan.Zero && !contact.LastRequest.IsWithin(times.ElectionTimeout))
             {
+                var leader = contact.Leader;
                 await node.CampaignInTurn(leader.MemberId, leader.Term, stopping);
             }
         }
@@ -52,7 +53,8 @@ internal sealed class LeaderWatch(RaftNode node, LeaderContact contact, PeerClie
     public async Task ShowReachability(Func<bool> isVoter, CancellationToken stopping)
     {
         using var timer = new PeriodicTimer(times.HeartbeatInterval);
-        var (called, call) = (0UL, Task.CompletedTask);
+        var called = 0UL;
+        var call = Task.CompletedTask;
         while (await timer.WaitForNextTickAsync(stopping))
         {
             // A call to the previous leader may wait for a whole timeout, and must not delay the first one to its successor.

@@ -50,7 +50,8 @@ internal sealed class MemberFeeds(
     // An entry survives the loss of any minority without the witnesses if a quorum of full voters has it, or all of them if they are fewer.
     private static RaftIndex SecuredIndex(ulong leader, RaftLog log, ClusterState state, RaftTerm term)
     {
-        var (commit, voters) = (log.CommitIndex, log.Voters.Ids);
+        var commit = log.CommitIndex;
+        var voters = log.Voters.Ids;
         return voters.Where(id => state.Find(id) is not { IsWitness: true })
             .Select(id => id == leader ? commit : RaftIndex.Min(commit, term.MatchOf(id)))
             .OrderDescending()

@@ -38,7 +38,8 @@ internal sealed class RaftMemberRegistry(
         var state = await cluster.Change((next, _) =>
         {
             var row = next.Find(memberId) ?? throw new EngineFailedException(MemberErrors.Removed(options, memberId));
-            (row.Silo, row.Process) = (joining.Silo, joining.Process);
+            row.Silo = joining.Silo;
+            row.Process = joining.Process;
             row.ClientUrls.Clear();
             row.ClientUrls.Add(joining.ClientUrls);
         });

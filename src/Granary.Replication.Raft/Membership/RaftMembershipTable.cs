@@ -43,8 +43,13 @@ internal sealed partial class RaftMembershipTable : IMembershipTable
         IHostApplicationLifetime lifetime,
         ILogger logger)
     {
-        (_memberId, _engine, _state, _client, _registered) = (memberId, engine, state, client, registered);
-        (_stopping, _logger) = (lifetime.ApplicationStopping, logger);
+        _memberId = memberId;
+        _engine = engine;
+        _state = state;
+        _client = client;
+        _registered = registered;
+        _stopping = lifetime.ApplicationStopping;
+        _logger = logger;
         _silo = silo.SiloAddress.ToParsableString();
         _endpoint = silo.SiloAddress.Endpoint;
 
@@ -112,8 +117,13 @@ internal sealed partial class RaftMembershipTable : IMembershipTable
 
     private static void Encode(MembershipEntry entry, SiloRow row)
     {
-        (row.Status, row.ProxyPort, row.StartedAt, row.ChangedAt) = ((int)entry.Status, entry.ProxyPort, entry.StartTime.Ticks, DateTime.UtcNow.Ticks);
-        (row.HostName, row.SiloName, row.RoleName) = (entry.HostName ?? "", entry.SiloName ?? "", entry.RoleName ?? "");
+        row.Status = (int)entry.Status;
+        row.ProxyPort = entry.ProxyPort;
+        row.StartedAt = entry.StartTime.Ticks;
+        row.ChangedAt = DateTime.UtcNow.Ticks;
+        row.HostName = entry.HostName ?? "";
+        row.SiloName = entry.SiloName ?? "";
+        row.RoleName = entry.RoleName ?? "";
         row.Suspicions.Clear();
         row.Suspicions.Add(entry.SuspectTimes?.Select(static one => new SiloRow.Types.Suspicion { By = one.Item1.ToParsableString(), At = one.Item2.Ticks }) ?? []);
     }
@@ -178,7 +188,8 @@ internal sealed partial class RaftMembershipTable : IMembershipTable
     // If its member responds neither to this one nor to the leader, it is at worst cut off, and starts a new silo when it returns.
     private async Task RetireDeadSilos(CancellationToken cancellationToken)
     {
-        var (times, clock) = (_engine.Times, _engine.Clock);
+        var times = _engine.Times;
+        var clock = _engine.Clock;
         for (var start = clock.GetTimestamp(); ; await Task.Delay(times.HeartbeatInterval, clock, cancellationToken))
         {
             var current = await _state.Read();

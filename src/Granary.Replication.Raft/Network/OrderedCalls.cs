@@ -25,7 +25,8 @@ internal sealed class OrderedCalls
             if (_sent is null || (_received.IsCompleted && (!_received.IsCompletedSuccessfully || _sent.Result.IsBroken)))
             {
                 Close();
-                (_sent, _received) = (connect(), Task.CompletedTask);
+                _sent = connect();
+                _received = Task.CompletedTask;
             }
 
             _sent = Send(_sent, request, cancellationToken);

@@ -137,18 +137,28 @@ internal sealed partial class PeerClient(IPeerGate gate, ClusterTimes times, Act
     private async Task<PeerConnection> Connect(ulong member, string url, CancellationToken cancellationToken)
     {
         var connection = await PeerConnection.Connect(url, gate.NewHello(), gate.Security, cancellationToken);
-        var other = connection.Remote;
-        var failure = other.Refusal != Refusal.None ? gate.Refused(other.Refusal, other)
-            : other.MemberId != member ? new IOException($"member {other.MemberId:x} responds there")
-            : gate.Admit(other) != Refusal.None ? new IOException("it has been removed, or has lost its data directory")
-            : null;
-        if (failure is not null)
+        if (Check(connection.Remote, member) is { } failure)
         {
             connection.Dispose();
             throw failure;
         }
 
         return connection;
+    }
+
+    private IOException? Check(Hello other, ulong expected)
+    {
+        if (other.Refusal != Refusal.None)
+        {
+            return gate.Refused(other.Refusal, other);
+        }
+
+        if (other.MemberId != expected)
+        {
+            return new IOException($"member {other.MemberId:x} responds there");
+        }
+
+        return gate.Admit(other) == Refusal.None ? null : new IOException("it has been removed, or has lost its data directory");
     }
 
     // Logs the start of an outage, and each new reason other than a timeout. Reasons can alternate, so those are throttled.

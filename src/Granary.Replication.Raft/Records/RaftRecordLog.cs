@@ -83,7 +83,8 @@ internal sealed class RaftRecordLog(
     public Task BeginFlush()
     {
         Seal();
-        (_freeBytes, _hasFlushed) = (null, true);
+        _freeBytes = null;
+        _hasFlushed = true;
         var committed = Commit(PipelineInterval is not null);
         _unpublished.Enqueue((committed, _payloads.Sum(static payload => (long)payload.Length)));
         _payloads.Clear();

@@ -173,7 +173,8 @@ internal sealed partial class ReplicaFetcher(
                     Log.Resumed(logger, source, request.Number);
                 }
 
-                (failures, bytes) = (0, bytes + chunk.Data.Length);
+                failures = 0;
+                bytes = bytes + chunk.Data.Length;
                 request.Number++;
                 if (progress.TryPass())
                 {

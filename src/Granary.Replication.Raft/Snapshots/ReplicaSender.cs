@@ -93,7 +93,8 @@ internal sealed class ReplicaSender(StoredReplica stored) : IDisposable
             if (number == _number + 1 && !_isDisposed)
             {
                 var data = _chunks.MoveNext() ? _chunks.Current : [];
-                (_number, _current) = (number, new Chunk { LastRecord = _lastRecord, Data = UnsafeByteOperations.UnsafeWrap(data), Crc32C = Crc32C.Compute(data) });
+                _number = number;
+                _current = new Chunk { LastRecord = _lastRecord, Data = UnsafeByteOperations.UnsafeWrap(data), Crc32C = Crc32C.Compute(data) };
                 if (data.Length == 0)
                 {
                     Dispose();

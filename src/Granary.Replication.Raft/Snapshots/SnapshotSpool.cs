@@ -82,7 +82,8 @@ internal sealed class SnapshotSpool
                 return;
             }
 
-            (lastRecord, file) = (_lastRecord.Value, File.Open(_path, FileMode.Open, FileAccess.Read, FileShare.Read | FileShare.Delete));
+            lastRecord = _lastRecord.Value;
+            file = File.Open(_path, FileMode.Open, FileAccess.Read, FileShare.Read | FileShare.Delete);
         }
 
         using (file)

@@ -38,7 +38,9 @@ internal static class ClusterStates
     {
         foreach (var silo in state.Silos.Where(silo => silo.Status != (int)SiloStatus.Dead && isDead(silo)))
         {
-            (silo.Status, silo.Version, silo.ChangedAt) = ((int)SiloStatus.Dead, ++state.SiloTableVersion, DateTime.UtcNow.Ticks);
+            silo.Status = (int)SiloStatus.Dead;
+            silo.Version = ++state.SiloTableVersion;
+            silo.ChangedAt = DateTime.UtcNow.Ticks;
         }
     }
 

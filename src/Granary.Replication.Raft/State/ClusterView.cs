@@ -15,7 +15,8 @@ internal sealed class ClusterView
 
     public ClusterView(RaftLog log, ClusterState first)
     {
-        (_log, _known) = (log, first);
+        _log = log;
+        _known = first;
         _logged = log.Read(log.Base.Index + 1, log.LastIndex, long.MaxValue).Entries.Select(EntryPayload.StateOf).LastOrDefault(static state => state is not null) ?? first;
     }
 
@@ -43,7 +44,14 @@ internal sealed class ClusterView
     }
 
     /// <summary>Also considers the log as it was at the start. A restarted member does not know what is committed, but needs the newest addresses to find out.</summary>
-    public ClusterState Latest => Known is var known && known.Sequence >= _logged.Sequence ? known : _logged;
+    public ClusterState Latest
+    {
+        get
+        {
+            var known = Known;
+            return known.Sequence >= _logged.Sequence ? known : _logged;
+        }
+    }
 
     /// <summary>Completes when a later state becomes known, which requires a call of another member of this class.</summary>
     public Task NextChange => _changed.Next;

@@ -34,7 +34,10 @@ internal sealed class Journal : IDisposable
     /// <param name="lastPosition">The index of its last record.</param>
     public Journal(IRecordLog records, long lastPosition)
     {
-        (_records, _lastPosition, _durablePosition, _flushing) = (records, lastPosition, lastPosition, (lastPosition, Task.CompletedTask));
+        _records = records;
+        _lastPosition = lastPosition;
+        _durablePosition = lastPosition;
+        _flushing = (lastPosition, Task.CompletedTask);
         _thread = new Thread(Run) { IsBackground = true, Name = "granary raft journal" };
         _thread.Start();
     }
@@ -66,7 +69,12 @@ internal sealed class Journal : IDisposable
     {
         lock (_gate)
         {
-            return position <= _durablePosition ? Task.CompletedTask : position <= _flushing.Through ? _flushing.Task : _nextFlush.Task;
+            if (position <= _durablePosition)
+            {
+                return Task.CompletedTask;
+            }
+
+            return position <= _flushing.Through ? _flushing.Task : _nextFlush.Task;
         }
     }
 
@@ -163,9 +171,11 @@ internal sealed class Journal : IDisposable
                 return null;
             }
 
-            (flush, _nextFlush) = (_nextFlush, NewFlush());
+            flush = _nextFlush;
+            _nextFlush = NewFlush();
             _flushing = (_lastPosition, flush.Task);
-            (var frames, _staged) = (_staged, []);
+            var frames = _staged;
+            _staged = [];
             return frames;
         }
     }

@@ -64,7 +64,8 @@ internal sealed class LogContent
                 break;
 
             case JournalFrame.Base(var vote, var lastIndex, var newBase):
-                (Vote, Base) = (vote, newBase);
+                Vote = vote;
+                Base = newBase;
                 Keep(newBase.Index + 1, lastIndex);
                 _firstIndex = _entries.Count > 0 ? _firstIndex : lastIndex + 1;
                 _isMissingEntries = LastIndex != lastIndex;

@@ -40,8 +40,13 @@ internal sealed class PeerLink(IRaftTransport transport, ulong self, ulong membe
 
         var isVote = request is RaftRequest.Vote or RaftRequest.PreVote;
         var bytes = (request as RaftRequest.Append)?.PayloadBytes ?? 0;
-        var timeout = (times.ElectionTimeout * (isVote ? _voteTimeout : request is RaftRequest.Resigned ? MinVoteTimeout : 1)) +
-            TimeSpan.FromSeconds(bytes / _bytesPerSecond);
+        var electionTimeouts = request switch
+        {
+            _ when isVote => _voteTimeout,
+            RaftRequest.Resigned => MinVoteTimeout,
+            _ => 1,
+        };
+        var timeout = (times.ElectionTimeout * electionTimeouts) + TimeSpan.FromSeconds(bytes / _bytesPerSecond);
         try
         {
             var start = Stopwatch.GetTimestamp();

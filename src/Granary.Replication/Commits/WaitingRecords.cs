@@ -130,7 +130,8 @@ internal sealed class WaitingRecords(CommitLogMetrics metrics)
         List<PendingRecord> refused;
         lock (_gate)
         {
-            (refused, _records) = (_records, []);
+            refused = _records;
+            _records = [];
         }
 
         foreach (var record in refused)

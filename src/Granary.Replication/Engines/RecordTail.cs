@@ -44,7 +44,8 @@ public sealed class RecordTail(long lastIndex)
                 _first = 0;
             }
 
-            (added, _added) = (_added, new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously));
+            added = _added;
+            _added = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
         }
 
         added.TrySetResult();

@@ -23,7 +23,8 @@ public sealed class UrlComparer : IEqualityComparer<string>
             return true;
         }
 
-        var (left, right) = (first.Select(Resolve).ToList(), second.Select(Resolve).ToList());
+        var left = first.Select(Resolve).ToList();
+        var right = second.Select(Resolve).ToList();
         return left.All(one => right.Any(one.Overlaps)) && right.All(one => left.Any(one.Overlaps));
     }
 

@@ -36,7 +36,8 @@ public sealed class SharedRounds(Func<Task> round)
     {
         lock (_gate)
         {
-            (var waiting, _next) = (_next, null);
+            var waiting = _next;
+            _next = null;
             _isRunning = waiting is not null;
             return waiting;
         }

@@ -41,12 +41,15 @@ internal sealed partial class ApplyWatchdog : IDisposable
 
     private void Run(ILeaderTerm term, ApplyProgress applies, Replica replica, TimeSpan interval, ILogger logger)
     {
-        var (write, state, checks) = (0L, replica.State, 0);
+        var write = 0L;
+        var state = replica.State;
+        var checks = 0;
         while (!_disposed.Task.Wait(interval))
         {
             // A long write that publishes its steps, as the cleanup of a bulk deletion does, is not stalled.
             checks = write != 0 && write == applies.Current && ReferenceEquals(state, replica.State) ? checks + 1 : 0;
-            (write, state) = (applies.Current, replica.State);
+            write = applies.Current;
+            state = replica.State;
             if (checks >= MaxChecksPerWrite && term.TryHandOver())
             {
                 LogHandedOver(logger, checks * interval.TotalSeconds);

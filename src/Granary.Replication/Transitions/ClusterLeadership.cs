@@ -20,7 +20,11 @@ internal sealed class ClusterLeadership(RoleLoop roles, ILogEngine engine, Known
 
     public bool IsFailoverOverdue => !IsLeaderAlive && !known.LastAlive.IsWithin(times.FailoverTimeout);
 
-    public ValueTask<Leader> WaitForLeader(CancellationToken cancellationToken) => Leader is var leader && CanServe(leader) ? new(leader) : AwaitLeader(cancellationToken);
+    public ValueTask<Leader> WaitForLeader(CancellationToken cancellationToken)
+    {
+        var leader = Leader;
+        return CanServe(leader) ? new(leader) : AwaitLeader(cancellationToken);
+    }
 
     public async ValueTask<bool> WaitForFailover(CancellationToken cancellationToken)
     {

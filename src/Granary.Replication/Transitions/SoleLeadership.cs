@@ -13,7 +13,8 @@ public sealed class SoleLeadership : ILeadership, IDisposable
 
     public SoleLeadership(Replica replica, ICommitLog log)
     {
-        (_log, var state) = (log, replica.State);
+        _log = log;
+        var state = replica.State;
         _own.Begin(state.Term, state.LeaderId, state.MemberId, "", isOwn: true);
     }
 
@@ -25,8 +26,15 @@ public sealed class SoleLeadership : ILeadership, IDisposable
 
     public bool IsLearner => false;
 
-    // The own term is read first: if it has ended, the cluster's is certainly visible.
-    public Leader Leader => _own.Leader is var own && _cluster is { } cluster ? cluster.Leader : own;
+    public Leader Leader
+    {
+        get
+        {
+            // The own term is read first: if it has ended, the cluster's is certainly visible.
+            var own = _own.Leader;
+            return _cluster?.Leader ?? own;
+        }
+    }
 
     public bool IsLeaderAlive => _cluster?.IsLeaderAlive ?? _log.Failure is null;
 

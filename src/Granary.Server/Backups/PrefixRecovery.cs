@@ -35,19 +35,40 @@ internal sealed class PrefixRecovery(RemoteServer server, Replica past, KeyRange
 
         // Each page is read at the latest revision, which cannot be compacted meanwhile.
         await using var live = new KeyPages(server, keys).Read(revision: 0, cancellationToken).GetAsyncEnumerator(cancellationToken);
-        var (then, now) = (Next(cursor), await live.MoveNextAsync() ? live.Current : null);
+        var then = Next(cursor);
+        var now = await Next(live);
         while (then is not null || now is not null)
         {
-            var order = then is null ? 1 : now is null ? -1 : KeyRange.Compare(then.Key, now.Key);
+            var order = OrderOf(then, now);
             if (await Compare(order <= 0 ? then : null, order >= 0 ? now : null, cancellationToken) is { } change)
             {
                 yield return change;
             }
 
-            then = order <= 0 ? Next(cursor) : then;
-            now = order < 0 ? now : await live.MoveNextAsync() ? live.Current : null;
+            if (order <= 0)
+            {
+                then = Next(cursor);
+            }
+
+            if (order >= 0)
+            {
+                now = await Next(live);
+            }
         }
     }
+
+    // The end of a sequence sorts after every key.
+    private static int OrderOf(KeyValue? then, KeyValue? now)
+    {
+        if (then is null)
+        {
+            return 1;
+        }
+
+        return now is null ? -1 : KeyRange.Compare(then.Key, now.Key);
+    }
+
+    private static async ValueTask<KeyValue?> Next(IAsyncEnumerator<KeyValue> live) => await live.MoveNextAsync() ? live.Current : null;
 
     private static KeyValue? Next(IKeyValueCursor cursor)
     {
@@ -67,12 +88,28 @@ internal sealed class PrefixRecovery(RemoteServer server, Replica past, KeyRange
             return null;
         }
 
-        var action = now?.ModRevision > startRevision ? RecoveryAction.Keep
-            : then is null ? RecoveryAction.Delete
-            : then.Lease != 0 && !await HasLease(then.Lease, cancellationToken) ? RecoveryAction.Skip
-            : now is null ? RecoveryAction.Create
-            : RecoveryAction.Update;
+        var action = await ActionFor(then, now, cancellationToken);
         return new RecoveryChange(action, (then ?? now)!.Key, then, now?.ModRevision ?? 0);
+    }
+
+    private async ValueTask<RecoveryAction> ActionFor(KeyValue? then, KeyValue? now, CancellationToken cancellationToken)
+    {
+        if (now?.ModRevision > startRevision)
+        {
+            return RecoveryAction.Keep;
+        }
+
+        if (then is null)
+        {
+            return RecoveryAction.Delete;
+        }
+
+        if (then.Lease != 0 && !await HasLease(then.Lease, cancellationToken))
+        {
+            return RecoveryAction.Skip;
+        }
+
+        return now is null ? RecoveryAction.Create : RecoveryAction.Update;
     }
 
     private async ValueTask<bool> HasLease(long id, CancellationToken cancellationToken)

@@ -51,9 +51,15 @@ public sealed class WritesInFlight(Func<ReplicaView> view)
         {
             var write = _writes[origin.Sequence];
             using var now = view();
-            if (write.Index == 0)
+            var isMissing = write.Index == 0;
+            if (isMissing && write.IsHidden)
             {
-                return write.IsHidden ? WriteOutcome.Unknown : now.State.Term > origin.Term ? WriteOutcome.Dropped : WriteOutcome.Pending;
+                return WriteOutcome.Unknown;
+            }
+
+            if (isMissing)
+            {
+                return now.State.Term > origin.Term ? WriteOutcome.Dropped : WriteOutcome.Pending;
             }
 
             if (now.State.AppliedIndex < write.Index)
@@ -61,7 +67,8 @@ public sealed class WritesInFlight(Func<ReplicaView> view)
                 return WriteOutcome.Pending;
             }
 
-            applied = new AppliedWrite(write.Index, write.Revision, write.View ??= view());
+            write.View ??= view();
+            applied = new AppliedWrite(write.Index, write.Revision, write.View);
             return WriteOutcome.Applied;
         }
     }
@@ -76,7 +83,8 @@ public sealed class WritesInFlight(Func<ReplicaView> view)
             {
                 if (origins[i].Process == _process && _writes.TryGetValue(origins[i].Sequence, out var write))
                 {
-                    (write.Index, write.Revision) = (index, revision + origins[i].Commits);
+                    write.Index = index;
+                    write.Revision = revision + origins[i].Commits;
                 }
             }
         }
