@@ -50,13 +50,13 @@ public sealed class GranaryClient : IGranaryClient, IDisposable
     /// <inheritdoc/>
     public async Task<KeyValue?> GetAsync(Bytes key, CancellationToken cancellationToken = default)
     {
-        var response = await _calls.Ask(UnaryMethods.Range, RangeOptions.Default.Request(key), cancellationToken).ConfigureAwait(false);
+        var response = await _calls.Invoke(UnaryMethods.Range, RangeOptions.Default.Request(key), cancellationToken).ConfigureAwait(false);
         return response.Kvs.Count == 0 ? null : KeyValue.Of(response.Kvs[0]);
     }
 
     /// <inheritdoc/>
     public async Task<RangeResult> RangeAsync(KeyRange range, RangeOptions? options = null, CancellationToken cancellationToken = default) =>
-        RangeResult.Of(await _calls.Ask(
+        RangeResult.Of(await _calls.Invoke(
             UnaryMethods.Range, (options ?? RangeOptions.Default).Request(range), cancellationToken).ConfigureAwait(false));
 
     /// <inheritdoc/>
@@ -84,12 +84,12 @@ public sealed class GranaryClient : IGranaryClient, IDisposable
 
     /// <inheritdoc/>
     public async Task<PutResult> PutAsync(Bytes key, Bytes value, PutOptions? options = null, CancellationToken cancellationToken = default) =>
-        PutResult.Of(await _calls.Ask(
+        PutResult.Of(await _calls.Invoke(
             UnaryMethods.Put, (options ?? PutOptions.Default).Request(key, value), cancellationToken).ConfigureAwait(false));
 
     /// <inheritdoc/>
     public async Task<DeleteResult> DeleteAsync(KeyRange range, DeleteOptions? options = null, CancellationToken cancellationToken = default) =>
-        DeleteResult.Of(await _calls.Ask(
+        DeleteResult.Of(await _calls.Invoke(
             UnaryMethods.DeleteRange, (options ?? DeleteOptions.Default).Request(range), cancellationToken).ConfigureAwait(false));
 
     /// <inheritdoc/>
@@ -97,7 +97,7 @@ public sealed class GranaryClient : IGranaryClient, IDisposable
 
     /// <inheritdoc/>
     public Task CompactAsync(long revision, bool waitForRemoval = false, CancellationToken cancellationToken = default) =>
-        _calls.Ask(UnaryMethods.Compact, new CompactionRequest { Revision = revision, Physical = waitForRemoval }, cancellationToken);
+        _calls.Invoke(UnaryMethods.Compact, new CompactionRequest { Revision = revision, Physical = waitForRemoval }, cancellationToken);
 
     /// <inheritdoc/>
     public async IAsyncEnumerable<WatchUpdate> WatchAsync(
@@ -124,7 +124,7 @@ public sealed class GranaryClient : IGranaryClient, IDisposable
     /// <inheritdoc/>
     public async Task<TimeSpan?> RenewLeaseAsync(long leaseId, CancellationToken cancellationToken = default)
     {
-        var renewed = await _calls.Ask(UnaryMethods.LeaseKeepAlive, new LeaseKeepAliveRequest { ID = leaseId }, cancellationToken).ConfigureAwait(false);
+        var renewed = await _calls.Invoke(UnaryMethods.LeaseKeepAlive, new LeaseKeepAliveRequest { ID = leaseId }, cancellationToken).ConfigureAwait(false);
         return renewed.TTL > 0 ? TimeSpan.FromSeconds(renewed.TTL) : null;
     }
 
@@ -133,7 +133,7 @@ public sealed class GranaryClient : IGranaryClient, IDisposable
     {
         try
         {
-            await _calls.Ask(UnaryMethods.LeaseRevoke, new LeaseRevokeRequest { ID = leaseId }, cancellationToken).ConfigureAwait(false);
+            await _calls.Invoke(UnaryMethods.LeaseRevoke, new LeaseRevokeRequest { ID = leaseId }, cancellationToken).ConfigureAwait(false);
             return true;
         }
         catch (GranaryException exception) when (exception.StatusCode == StatusCode.NotFound)
@@ -145,7 +145,7 @@ public sealed class GranaryClient : IGranaryClient, IDisposable
     /// <inheritdoc/>
     public async Task<LeaseStatus?> GetLeaseAsync(long leaseId, bool withKeys = false, CancellationToken cancellationToken = default)
     {
-        var response = await _calls.Ask(UnaryMethods.LeaseTimeToLive, new LeaseTimeToLiveRequest { ID = leaseId, Keys = withKeys }, cancellationToken).ConfigureAwait(false);
+        var response = await _calls.Invoke(UnaryMethods.LeaseTimeToLive, new LeaseTimeToLiveRequest { ID = leaseId, Keys = withKeys }, cancellationToken).ConfigureAwait(false);
         return response.TTL < 0
             ? null
             : new LeaseStatus(leaseId, TimeSpan.FromSeconds(response.TTL), TimeSpan.FromSeconds(response.GrantedTTL), [.. response.Keys.Select(Bytes.Of)]);
@@ -153,7 +153,7 @@ public sealed class GranaryClient : IGranaryClient, IDisposable
 
     /// <inheritdoc/>
     public async Task<IReadOnlyList<long>> ListLeasesAsync(CancellationToken cancellationToken = default) =>
-        [.. (await _calls.Ask(UnaryMethods.LeaseLeases, new LeaseLeasesRequest(), cancellationToken).ConfigureAwait(false)).Leases.Select(static lease => lease.ID)];
+        [.. (await _calls.Invoke(UnaryMethods.LeaseLeases, new LeaseLeasesRequest(), cancellationToken).ConfigureAwait(false)).Leases.Select(static lease => lease.ID)];
 
     /// <inheritdoc/>
     public async IAsyncEnumerable<ReadOnlyMemory<byte>> SnapshotAsync([EnumeratorCancellation] CancellationToken cancellationToken = default)
@@ -166,7 +166,7 @@ public sealed class GranaryClient : IGranaryClient, IDisposable
 
     /// <inheritdoc/>
     public async Task<ServerStatus> GetStatusAsync(CancellationToken cancellationToken = default) =>
-        ServerStatus.Of(await _calls.Ask(UnaryMethods.Status, new StatusRequest(), cancellationToken).ConfigureAwait(false));
+        ServerStatus.Of(await _calls.Invoke(UnaryMethods.Status, new StatusRequest(), cancellationToken).ConfigureAwait(false));
 
     /// <summary>Closes the connections. Calls in progress fail.</summary>
     public ValueTask DisposeAsync()
@@ -187,7 +187,7 @@ public sealed class GranaryClient : IGranaryClient, IDisposable
         var sentAt = _leaseTime.GetTimestamp();
         try
         {
-            var granted = TimeSpan.FromSeconds((await _calls.Ask(UnaryMethods.LeaseGrant, request, cancellationToken).ConfigureAwait(false)).TTL);
+            var granted = TimeSpan.FromSeconds((await _calls.Invoke(UnaryMethods.LeaseGrant, request, cancellationToken).ConfigureAwait(false)).TTL);
             if (_leaseTime.GetElapsedTime(sentAt) < granted / 3)
             {
                 return (request.ID, granted, sentAt);

@@ -18,8 +18,8 @@ internal sealed partial class GranaryXmlRepository : IDeletableXmlRepository
             try
             {
                 // An element that was rewritten since it was read stays, and the interface then forbids deleting later ones. One that is already gone counts as deleted.
-                var key = element.Pair.Key;
-                var result = Wait(() => client.Txn().If(When.ModRevision(key) == element.Pair.ModRevision).Then(Op.Delete(key)).Else(Op.Range(key)).CommitAsync());
+                var key = element.KeyValue.Key;
+                var result = Wait(() => client.Txn().If(When.ModRevision(key) == element.KeyValue.ModRevision).Then(Op.Delete(key)).Else(Op.Range(key)).CommitAsync());
                 if (!result.HasSucceeded && result.Results[0].Range!.KeyValues.Count > 0)
                 {
                     return false;
@@ -36,7 +36,7 @@ internal sealed partial class GranaryXmlRepository : IDeletableXmlRepository
 
     private sealed class StoredElement(KeyValue pair) : IDeletableElement
     {
-        public KeyValue Pair => pair;
+        public KeyValue KeyValue => pair;
 
         public XElement Element { get; } = XElement.Parse(pair.Value.ToString());
 

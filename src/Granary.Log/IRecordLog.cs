@@ -9,7 +9,7 @@ public interface IRecordLog : IDisposable
     int MaxRecordBytes { get; }
 
     /// <summary>Canceled when another process may append. This instance is then unusable.</summary>
-    CancellationToken Lost => CancellationToken.None;
+    CancellationToken TermEnded => CancellationToken.None;
 
     /// <summary>Whether a quorum, or the database, has responded to this leader within the election timeout.</summary>
     bool IsLeading => true;

@@ -20,7 +20,7 @@ internal sealed partial class BaseSnapshots : IDisposable
 
     private readonly PostgresDatabase _database;
     private readonly Replica _replica;
-    private readonly ISnapshotDuty _duty;
+    private readonly ISnapshotTrigger _duty;
     private readonly PostgresOptions _options;
     private readonly ILogger _logger;
     private readonly CancellationTokenSource _stopping = new();
@@ -31,7 +31,7 @@ internal sealed partial class BaseSnapshots : IDisposable
     private long? _dueSince;
     private bool _hasObsoleteSegments;
 
-    public BaseSnapshots(PostgresDatabase database, Replica replica, ISnapshotDuty duty, PostgresOptions options, ILogger logger)
+    public BaseSnapshots(PostgresDatabase database, Replica replica, ISnapshotTrigger duty, PostgresOptions options, ILogger logger)
     {
         _database = database;
         _replica = replica;
@@ -79,7 +79,7 @@ internal sealed partial class BaseSnapshots : IDisposable
         if (_behind is null)
         {
             using var session = _database.Connect();
-            Ask(session);
+            Invoke(session);
         }
 
         var isDue = _behind!.Value.Bytes + _duty.SeenBytes - _behind.Value.Seen >= _options.SnapshotIntervalBytes(_replica.Store.SizeBytes);
@@ -102,19 +102,19 @@ internal sealed partial class BaseSnapshots : IDisposable
             return false;
         }
 
-        Ask(session);
+        Invoke(session);
         if (writesSnapshot && IsDue())
         {
             _hasObsoleteSegments = true;
             Make(session, writer);
-            Ask(session);
+            Invoke(session);
         }
 
         _hasObsoleteSegments = _hasObsoleteSegments && !writer.Reclaim();
         return true;
     }
 
-    private void Ask(PostgresSession session)
+    private void Invoke(PostgresSession session)
     {
         var seen = _duty.SeenBytes;
         _behind = (PostgresSnapshots.BytesSinceNewest(session, _database, _stopping.Token), seen);

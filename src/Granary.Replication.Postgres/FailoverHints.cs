@@ -10,7 +10,7 @@ namespace Granary.Replication.Postgres;
 /// </remarks>
 public sealed class FailoverHints(ClusterTimes times)
 {
-    private readonly LastTime _served = new();
+    private readonly LastSeen _served = new();
     private readonly Signal _failed = new();
     private volatile bool _hasFailed;
     private volatile Leader? _unreachable;
@@ -23,7 +23,7 @@ public sealed class FailoverHints(ClusterTimes times)
 
     internal void RecordResponse()
     {
-        _served.Note();
+        _served.Mark();
         (_hasFailed, _unreachable) = (false, null);
     }
 

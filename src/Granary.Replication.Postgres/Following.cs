@@ -19,7 +19,7 @@ internal sealed class Following(PostgresDatabase database, Replica replica, Foll
     // The number of leadership polls per check that this process is still a member.
     private const int PollsPerMemberCheck = 5;
 
-    private readonly LastTime _taken = new();
+    private readonly LastSeen _taken = new();
 
     // The values last seen in the leadership row.
     private long _leaderId;
@@ -42,7 +42,7 @@ internal sealed class Following(PostgresDatabase database, Replica replica, Foll
             _taken.Forget();
             known.End();
             _leaderId = row.LeaderId;
-            known.Begin(row.Term, (ulong)row.LeaderId, row.MemberId, row.Silo, isOwn: false);
+            known.Begin(row.Term, (ulong)row.LeaderId, row.MemberId, row.Silo, isLocal: false);
         }
 
         if (row.IsReleased || row.Term == 0)
@@ -91,7 +91,7 @@ internal sealed class Following(PostgresDatabase database, Replica replica, Foll
         }
 
         var now = BootClock.Instance.GetTimestamp();
-        _taken.Note();
+        _taken.Mark();
         known.RecordHeartbeat();
 
         // Limit the cleanup time, so that records that arrive in the meantime are not delayed.

@@ -18,8 +18,8 @@ public sealed partial class PostgresLeadership : IDisposable
     // Shorter than a statement's timeout, so that a statement and a heartbeat that hang together are recognized.
     private static readonly TimeSpan ResponsiveWithin = TimeSpan.FromSeconds(2);
 
-    private readonly LastTime _acknowledged = new();
-    private readonly LastTime _confirmed = new();
+    private readonly LastSeen _acknowledged = new();
+    private readonly LastSeen _confirmed = new();
     private readonly PostgresDatabase _database;
     private readonly ClusterTimes _times;
     private readonly TimeProvider _clock;
@@ -50,8 +50,8 @@ public sealed partial class PostgresLeadership : IDisposable
         _check = new TermCheck(database, row, times.HeartbeatInterval);
         _confirmation = new LeaderConfirmation(CheckTerm, _lease, times, _lost.Token);
         _lease.Extend(sentAt);
-        _acknowledged.Note();
-        _confirmed.Note();
+        _acknowledged.Mark();
+        _confirmed.Mark();
         Log.Leads(logger, database.Location, Term, LastIndex);
         _thread = new Thread(Beat) { IsBackground = true, Name = "granary leadership", Priority = ThreadPriority.AboveNormal };
         _thread.Start();
@@ -67,7 +67,7 @@ public sealed partial class PostgresLeadership : IDisposable
     public long LastIndex { get; }
 
     /// <summary>Canceled when this process learns that it is no longer the leader.</summary>
-    public CancellationToken Lost => _lost.Token;
+    public CancellationToken TermEnded => _lost.Token;
 
     /// <summary>Why leadership was lost, or null.</summary>
     public string? LostReason => _lostReason;
@@ -118,7 +118,7 @@ public sealed partial class PostgresLeadership : IDisposable
     /// </summary>
     public void MarkPublished(long index)
     {
-        _confirmed.Note();
+        _confirmed.Mark();
         if (Interlocked.Exchange(ref _publishedIndex, index) <= LastIndex)
         {
             _isBeatDue.Set();
@@ -146,7 +146,7 @@ public sealed partial class PostgresLeadership : IDisposable
         }
 
         _lost.Cancel();
-        Log.Lost(_logger, Term, reason);
+        Log.LeadershipLost(_logger, Term, reason);
     }
 
     /// <summary>Resigns, so that the followers need not wait for the lease to expire.</summary>
@@ -197,7 +197,7 @@ public sealed partial class PostgresLeadership : IDisposable
         var isCurrent = await _check.Run(cancellationToken);
         if (isCurrent)
         {
-            _confirmed.Note();
+            _confirmed.Mark();
         }
 
         return isCurrent;
@@ -222,8 +222,8 @@ public sealed partial class PostgresLeadership : IDisposable
                 }
 
                 _lease.Extend(sentAt);
-                _acknowledged.Note();
-                _confirmed.Note();
+                _acknowledged.Mark();
+                _confirmed.Mark();
                 if (isCutOff)
                 {
                     isCutOff = false;
@@ -257,6 +257,6 @@ public sealed partial class PostgresLeadership : IDisposable
         public static partial void Reached(ILogger logger, string place);
 
         [LoggerMessage(24, LogLevel.Error, "Lost leadership in term {Term}: {Reason}")]
-        public static partial void Lost(ILogger logger, long term, string reason);
+        public static partial void LeadershipLost(ILogger logger, long term, string reason);
     }
 }

@@ -13,13 +13,13 @@ namespace Granary.Replication.Postgres;
 /// </summary>
 internal sealed class PostgresLogEngine(
     PostgresDatabase database, PostgresOptions options, ClusterTimes times, Replica replica, Follower follower, KnownLeader known, ILoggerFactory loggers)
-    : ILogEngine, IRecordRelay, ISnapshotDuty
+    : ILogEngine, IRecordRelay, ISnapshotTrigger
 {
     // A follower polls again immediately, and gets a response within one heartbeat interval.
     private const int HeartbeatsOfFollower = 50;
 
     private readonly Following _following = new(database, replica, follower, known, times.HeartbeatInterval);
-    private readonly LastTime _relayed = new();
+    private readonly LastSeen _relayed = new();
     private readonly FailoverHints _hints = new(times);
     private Candidate? _candidate;
     private BaseSnapshots? _snapshots;
@@ -38,7 +38,7 @@ internal sealed class PostgresLogEngine(
 
     public long SeenBytes => follower.TakenBytes + Interlocked.Read(ref _appendedBytes) + (_records?.AppendedBytes ?? 0);
 
-    public bool IsFollowed => known.Leader.IsOwn && _relayed.IsWithin(HeartbeatsOfFollower * times.HeartbeatInterval);
+    public bool IsFollowed => known.Leader.IsLocal && _relayed.IsWithin(HeartbeatsOfFollower * times.HeartbeatInterval);
 
     public ulong MemberId => _candidate!.MemberId;
 
@@ -66,14 +66,14 @@ internal sealed class PostgresLogEngine(
 
     public async ValueTask<byte[][]?> Read(long term, long after, CancellationToken cancellationToken)
     {
-        _relayed.Note();
-        if (known.Leader is not { IsOwn: true } leader || leader.Term != term || _records is not { } records)
+        _relayed.Mark();
+        if (known.Leader is not { IsLocal: true } leader || leader.Term != term || _records is not { } records)
         {
             return null;
         }
 
         // The end of the term ends the wait, so that the follower looks for the next leader immediately.
-        using var waiting = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, leader.Over);
+        using var waiting = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, leader.TermEnded);
         var newer = await records.Tail.Read(after, times.HeartbeatInterval, waiting.Token);
 
         // The follower counts an empty response as a heartbeat, which a leader must not send while it cannot confirm its leadership.

@@ -56,7 +56,7 @@ public sealed class PostgresRecordLog : IRecordLog
 
     public int MaxRecordBytes => RecordLimitBytes;
 
-    public CancellationToken Lost => _leadership.Lost;
+    public CancellationToken TermEnded => _leadership.TermEnded;
 
     public bool IsLeading => _leadership.IsConfirmed;
 
@@ -111,7 +111,7 @@ public sealed class PostgresRecordLog : IRecordLog
 
                 // A database that acknowledges heartbeats is slow and gets more time. Waiting longer for any other would delay the switch to a new primary.
                 timeout = _leadership.IsDatabaseResponsive ? Math.Min(timeout * 2, LongestTimeoutSeconds) : firstTimeout;
-                Task.Delay(RetryInterval, _leadership.Lost).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing).GetAwaiter().GetResult();
+                Task.Delay(RetryInterval, _leadership.TermEnded).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing).GetAwaiter().GetResult();
             }
             catch (Exception exception) when (exception is not LogFailedException)
             {
@@ -156,7 +156,7 @@ public sealed class PostgresRecordLog : IRecordLog
         _session ??= _database.Connect();
         if (isUnknown && IsAppended(_session))
         {
-            Vouch(_session, timeoutSeconds);
+            ConfirmDurable(_session, timeoutSeconds);
             return true;
         }
 
@@ -172,12 +172,12 @@ public sealed class PostgresRecordLog : IRecordLog
             return false;
         }
 
-        Vouch(_session, timeoutSeconds);
+        ConfirmDurable(_session, timeoutSeconds);
         return true;
     }
 
     // A readable record is not necessarily on a standby. A later change that has reached the standby proves that it is.
-    private void Vouch(PostgresSession session, int timeoutSeconds)
+    private void ConfirmDurable(PostgresSession session, int timeoutSeconds)
     {
         if ((_leadership.Heartbeat(session) with { TimeoutSeconds = timeoutSeconds }).ExecuteDurably() == 0)
         {

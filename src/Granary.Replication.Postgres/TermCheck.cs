@@ -18,7 +18,7 @@ internal sealed class TermCheck(PostgresDatabase database, LeadershipRow term, T
     {
         while (!_isDisposed)
         {
-            if (await Task.Run(TryAsk, cancellationToken).WaitAsync(cancellationToken) is { } isCurrent)
+            if (await Task.Run(TryInvoke, cancellationToken).WaitAsync(cancellationToken) is { } isCurrent)
             {
                 return isCurrent;
             }
@@ -35,7 +35,7 @@ internal sealed class TermCheck(PostgresDatabase database, LeadershipRow term, T
         Interlocked.Exchange(ref _idle, null)?.Dispose();
     }
 
-    private bool? TryAsk()
+    private bool? TryInvoke()
     {
         var session = Interlocked.Exchange(ref _idle, null);
         try

@@ -19,7 +19,7 @@ internal sealed class PeerRequests(
     RaftNode node,
     PublishedIndex published,
     LeaderContact contact,
-    Leadership leadership,
+    RaftLeader raftLeader,
     ClusterStateClient state,
     ReplicaSender sender,
     LogAdmission admission,
@@ -31,7 +31,7 @@ internal sealed class PeerRequests(
         MessageChecks.Validate(request, clusterId, log.MaxPayloadBytes);
         if (log.Voters.Ids.Contains(from))
         {
-            leadership.LastReached.Note();
+            raftLeader.LastReached.Mark();
         }
 
         if (request.Publication is { Last: not null } publication)
@@ -49,7 +49,7 @@ internal sealed class PeerRequests(
             PeerRequest.BodyOneofCase.None => request.Publication is null ? new PeerResponse() : null,
             PeerRequest.BodyOneofCase.Status => new PeerResponse { Status = status() },
             PeerRequest.BodyOneofCase.ReadState or PeerRequest.BodyOneofCase.SwapState =>
-                new PeerResponse { State = await leadership.Handle(request).WaitAsync(stopping) },
+                new PeerResponse { State = await raftLeader.Handle(request).WaitAsync(stopping) },
             PeerRequest.BodyOneofCase.Discover => new PeerResponse { State = await state.Discover() },
             PeerRequest.BodyOneofCase.Chunk => new PeerResponse { Chunk = await sender.Read(from, request.Chunk) },
             _ => await Handle(RaftMessages.Decode(from, request)!, stopping),
@@ -76,7 +76,7 @@ internal sealed class PeerRequests(
         {
             if (request is RaftRequest.Append && response.IsAccepted)
             {
-                contact.LastMatch.Note();
+                contact.LastMatch.Mark();
             }
 
             // The publication may have overtaken its entries.

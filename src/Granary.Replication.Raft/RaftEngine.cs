@@ -30,7 +30,7 @@ public sealed class RaftEngine : IClusterEngine, IReplicaSource
     private RaftEngine(RaftMember member)
     {
         _member = member;
-        Members = new RaftMemberRegistry(member.Id, member.Options, member.State, member.View, member.Witnesses, member.Outcome);
+        Members = new RaftMemberRegistry(member.Id, member.Options, member.State, member.View, member.Witnesses, member.Lifetime);
     }
 
     public string Location => $"Raft cluster {ClusterId:x}";
@@ -46,11 +46,11 @@ public sealed class RaftEngine : IClusterEngine, IReplicaSource
     public IReplicaSource ReplicaSource => this;
 
     /// <summary>Completes with the reason when this member can no longer take part in the cluster.</summary>
-    public Task<string> Failed => _member.Outcome.Failed;
+    public Task<string> Failed => _member.Lifetime.Failed;
 
     /// <summary>Whether this member is the leader, or has received a request from one within the election timeout.</summary>
     public bool HasLeader =>
-        _member.Leadership.Seat is not null || _member.Contact.LastRequest.IsWithin(_member.Options.Times.ElectionTimeout);
+        _member.RaftLeader.Won is not null || _member.Contact.LastRequest.IsWithin(_member.Options.Times.ElectionTimeout);
 
     /// <summary>Whether the cluster has accepted this member, and its log currently matches the leader's.</summary>
     public bool IsJoined => IsInTouch && (_member.Log.Voters.Ids.Contains(MemberId) || _member.Self is { IsLearner: true });
@@ -68,7 +68,7 @@ public sealed class RaftEngine : IClusterEngine, IReplicaSource
         var logger = loggers.CreateLogger<RaftEngine>();
         if (!options.Directory.Exists)
         {
-            await Founding.Begin(options, store, logger, cancellationToken);
+            await Bootstrap.Begin(options, store, logger, cancellationToken);
         }
 
         var identity = options.Directory.ReadIdentity();
@@ -78,7 +78,7 @@ public sealed class RaftEngine : IClusterEngine, IReplicaSource
         {
             if (options.ForcesNewCluster)
             {
-                await Founding.ForceNewCluster(options, identity, log, logger);
+                await Bootstrap.ForceNewCluster(options, identity, log, logger);
             }
 
             port.Open();
@@ -171,17 +171,17 @@ public sealed class RaftEngine : IClusterEngine, IReplicaSource
     public void Dispose() => _member.DisposeAsync().AsTask().GetAwaiter().GetResult();
 
     private bool IsInTouch => _member.Registered.IsCompleted
-        && (_member.Leadership.Seat is not null || _member.Contact.LastMatch.IsWithin(_member.Options.Times.ElectionTimeout));
+        && (_member.RaftLeader.Won is not null || _member.Contact.LastMatch.IsWithin(_member.Options.Times.ElectionTimeout));
 
     private void WaitUntil(Func<bool> holds, CancellationToken cancellationToken)
     {
         while (!holds())
         {
-            _member.Outcome.ThrowIfFailed();
+            _member.Lifetime.ThrowIfFailed();
             cancellationToken.WaitHandle.WaitOne(PollInterval);
             cancellationToken.ThrowIfCancellationRequested();
         }
 
-        _member.Outcome.ThrowIfFailed();
+        _member.Lifetime.ThrowIfFailed();
     }
 }

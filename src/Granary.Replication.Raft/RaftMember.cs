@@ -42,11 +42,11 @@ internal sealed class RaftMember : IAsyncDisposable
         _logger = logger;
         View = new ClusterView(log, identity.Cluster);
         Published = new PublishedIndex(log);
-        _gate = new PeerGate(options, identity, View, Outcome);
+        _gate = new PeerGate(options, identity, View, Lifetime);
         _raft = new RaftOptions(Id, options.Times)
         {
             Clock = options.Clock,
-            IsReluctant = options.IsWitness,
+            HasLowElectionPriority = options.IsWitness,
             ElectionTimeoutOf = _gate.ElectionTimeoutOf,
             PreviousElectionTimeout = TimeSpan.FromMilliseconds(identity.ElectionTimeoutMilliseconds),
         };
@@ -57,12 +57,12 @@ internal sealed class RaftMember : IAsyncDisposable
         var states = new ClusterStateServer(_raft, log, View);
         _handover = new LeaderHandover(_raft, log, View, Client, states, logger);
         var alignment = new VoterAlignment(_raft, log, View, states, _handover, logger);
-        Leadership = new Leadership(_raft, log, View, Published, states, _handover, alignment, NewFeeds);
-        State = new ClusterStateClient(_raft, Leadership, Client, View, Contact, Outcome);
+        RaftLeader = new RaftLeader(_raft, log, View, Published, states, _handover, alignment, NewFeeds);
+        State = new ClusterStateClient(_raft, RaftLeader, Client, View, Contact, Lifetime);
         _sender = new ReplicaSender(Stored);
         _trimmer = new LogTrimmer(options, log, Published, Stored, _sender);
         var spool = new SnapshotSpool(options.Directory.SnapshotPath);
-        Fetcher = new ReplicaFetcher(Id, options, Stored, spool, _trimmer, Client, View, Published, Outcome, logger);
+        Fetcher = new ReplicaFetcher(Id, options, Stored, spool, _trimmer, Client, View, Published, Lifetime, logger);
     }
 
     public RaftEngineOptions Options { get; }
@@ -80,7 +80,7 @@ internal sealed class RaftMember : IAsyncDisposable
         set => _silo = value;
     }
 
-    public EngineOutcome Outcome { get; } = new();
+    public EngineLifetime Lifetime { get; } = new();
 
     public RaftLog Log { get; }
 
@@ -96,7 +96,7 @@ internal sealed class RaftMember : IAsyncDisposable
 
     public LeaderContact Contact { get; } = new();
 
-    public Leadership Leadership { get; }
+    public RaftLeader RaftLeader { get; }
 
     public StoredReplica Stored { get; } = new();
 
@@ -110,40 +110,40 @@ internal sealed class RaftMember : IAsyncDisposable
     public async Task Start(CancellationToken cancellationToken)
     {
         ClusterVersion.Require(View.Known.Version);
-        var storing = Outcome.Run(StoreElectionTimeout);
+        var storing = Lifetime.Run(StoreElectionTimeout);
         _background.Add(storing);
         if (Options.Times.ElectionTimeout > _raft.PreviousElectionTimeout)
         {
             await storing;
         }
 
-        Outcome.ThrowIfFailed();
+        Lifetime.ThrowIfFailed();
 
         // The library logs each failed request, several times a second. The engine logs the changes that matter instead.
         var node = _node = await RaftNode.Start(Log, _raft, _transport, Fetcher, NullLogger.Instance, cancellationToken);
         var requests = new PeerRequests(
-            Identity.Cluster.ClusterId, Options.Times, Log, node, Published, Contact, Leadership, State, _sender, _admission, Status);
-        var leader = new LeaderWatch(node, Contact, Client, _gate, Options.Times);
+            Identity.Cluster.ClusterId, Options.Times, Log, node, Published, Contact, RaftLeader, State, _sender, _admission, Status);
+        var leader = new LeaderFailureDetector(node, Contact, Client, _gate, Options.Times);
         var maxRequestBytes = MessageLimits.OfRequest(Options.Journal(Options.Directory.Path).MaxRecordBytes);
         Port.Start(new PeerServer(_gate, maxRequestBytes, requests.Handle, leader.OnClosed, _logger).Serve);
         _background.AddRange(
         [
-            Registered = Outcome.Run(new MemberRegistration(Options, Identity, State, _logger).Run),
-            Outcome.Run(stopping => Leadership.Run(node, stopping)),
-            Outcome.Run(_trimmer.Run),
-            Outcome.Run(Probe),
-            Outcome.Run(leader.ReplaceIfExited),
-            Outcome.Run(leader.ReplaceIfSilent),
-            Outcome.Run(stopping => leader.ShowReachability(() => Log.Voters.Ids.Contains(Id), stopping)),
-            Outcome.Run(new SlowDiskTransfer(_raft, Log, View, Leadership, Client, _logger).Run),
-            Outcome.Run(async stopping => Outcome.Fail((await Log.Failed.WaitAsync(stopping)).Message)),
+            Registered = Lifetime.Run(new MemberRegistration(Options, Identity, State, _logger).Run),
+            Lifetime.Run(stopping => RaftLeader.Run(node, stopping)),
+            Lifetime.Run(_trimmer.Run),
+            Lifetime.Run(Probe),
+            Lifetime.Run(leader.ReplaceIfExited),
+            Lifetime.Run(leader.ReplaceIfSilent),
+            Lifetime.Run(stopping => leader.ShowReachability(() => Log.Voters.Ids.Contains(Id), stopping)),
+            Lifetime.Run(new SlowDiskTransfer(_raft, Log, View, RaftLeader, Client, _logger).Run),
+            Lifetime.Run(async stopping => Lifetime.Fail((await Log.Failed.WaitAsync(stopping)).Message)),
         ]);
     }
 
     public RaftLogEngine Attach(Replica replica, Follower follower, KnownLeader known)
     {
         var records = new RaftLogEngine(
-            _raft, Log, View, Published, Contact, Outcome, Leadership, Fetcher, _admission, Witnesses, replica, follower, known, _logger);
+            _raft, Log, View, Published, Contact, Lifetime, RaftLeader, Fetcher, _admission, Witnesses, replica, follower, known, _logger);
         Stored.Replica = replica;
         Contact.OnRequest = records.OnHeartbeat;
         Published.Spans = replica.Feed.Spans;
@@ -154,8 +154,8 @@ internal sealed class RaftMember : IAsyncDisposable
     {
         if (_node is not null)
         {
-            Leadership.StopServing();
-            await Leadership.Leave();
+            RaftLeader.StopServing();
+            await RaftLeader.Leave();
 
             // The successor may need this member's vote.
             for (var waits = 0; waits < 20 && IsSuccessorCampaigning(); waits++)
@@ -164,7 +164,7 @@ internal sealed class RaftMember : IAsyncDisposable
             }
         }
 
-        Outcome.Dispose();
+        Lifetime.Dispose();
         await (_node?.DisposeAsync() ?? default);
         await Port.Close();
         await Task.WhenAll([.. _background, Fetcher.Fetching]);
@@ -175,11 +175,11 @@ internal sealed class RaftMember : IAsyncDisposable
 
     private bool IsSuccessorCampaigning() => _handover.HasJustResigned && !Contact.LastRequest.IsWithin(Options.Times.HeartbeatInterval);
 
-    private MemberFeeds NewFeeds(RaftTerm term, CancellationToken over) =>
-        new(_raft, Log, View, Published, _transport, Outcome, term, over);
+    private MemberFeeds NewFeeds(RaftTerm term, CancellationToken termEnded) =>
+        new(_raft, Log, View, Published, _transport, Lifetime, term, termEnded);
 
     private MemberStatus Status() =>
-        new() { IsReady = Leadership.IsReady, Silo = Silo, FlushMicroseconds = (long)Log.Flushes.Median.TotalMicroseconds };
+        new() { IsReady = RaftLeader.IsReady, Silo = Silo, FlushMicroseconds = (long)Log.Flushes.Median.TotalMicroseconds };
 
     // The stored timeout must cover every promise in force: a longer one is stored before the first promise, and a shorter one after the last long promise.
     private async Task StoreElectionTimeout(CancellationToken stopping)

@@ -20,11 +20,11 @@ public static class RaftMetrics
         meter.CreateObservableGauge("granary.raft.log.bytes", () => member.Log.SizeBytes, description: "Size of the Raft entries that this member keeps in memory.");
         meter.CreateObservableGauge(
             "granary.raft.active_voters",
-            () => member.Leadership.Seat is { } seat ? member.Log.Voters.Ids.Count(id => id == member.Id || seat.Term.IsActive(id)) : 0,
+            () => member.RaftLeader.Won is { } won ? member.Log.Voters.Ids.Count(id => id == member.Id || won.Term.IsActive(id)) : 0,
             description: "On the leader: voters that have responded within the election timeout, including itself. Otherwise 0.");
         meter.CreateObservableGauge(
             "granary_raft_member_lag",
-            () => OfOthers(member, (seat, id) => Math.Max(0, member.Log.CommitIndex - seat.Term.MatchOf(id))),
+            () => OfOthers(member, (won, id) => Math.Max(0, member.Log.CommitIndex - won.Term.MatchOf(id))),
             description: "On the leader: committed Raft entries that another member has not acknowledged in this term.");
         meter.CreateObservableGauge(
             "granary_raft_witness_log_bytes",
@@ -39,8 +39,8 @@ public static class RaftMetrics
     private static Measurement<long> Of(ulong member, long value) =>
         new(value, new KeyValuePair<string, object?>("member", member.ToString("x", CultureInfo.InvariantCulture)));
 
-    private static IEnumerable<Measurement<long>> OfOthers(RaftMember member, Func<LeaderSeat, ulong, long> value) => member.Leadership.Seat is not { } seat ? [] :
+    private static IEnumerable<Measurement<long>> OfOthers(RaftMember member, Func<WonTerm, ulong, long> value) => member.RaftLeader.Won is not { } won ? [] :
         from row in member.View.Known.Members
         where row.Id != member.Id
-        select Of(row.Id, value(seat, row.Id));
+        select Of(row.Id, value(won, row.Id));
 }

@@ -37,7 +37,7 @@ public sealed class RollForward : IDisposable
     public RollForward(RocksStore store, RestoredCounts loaded)
     {
         _loaded = loaded;
-        _replica = new Replica(new LaggingStore(store, TableBytes), feedBytes: 0);
+        _replica = new Replica(new WriteBufferStore(store, TableBytes), feedBytes: 0);
     }
 
     /// <summary>Adds the next record, which is applied by <see cref="Flush"/> at the latest.</summary>
@@ -70,7 +70,7 @@ public sealed class RollForward : IDisposable
             _replica.Apply(++_index, record);
             _changes += EffectsOf(record).Sum(static effect => (long)effect.Count);
             unpublished = (unpublished.Changes + changes, unpublished.Bytes + bytes);
-            if (unpublished.Changes >= ChangesPerPublish || unpublished.Bytes >= BytesPerPublish || _replica.HasDeferred)
+            if (unpublished.Changes >= ChangesPerPublish || unpublished.Bytes >= BytesPerPublish || _replica.HasBulkDeletions)
             {
                 Publish(cancellationToken);
                 unpublished = default;
@@ -106,7 +106,7 @@ public sealed class RollForward : IDisposable
 
     private void Preload()
     {
-        var keys = _group.SelectMany(static entry => EffectsOf(entry.Record)).Where(static effect => effect.PreviousModRevision != 0).Select(static effect => effect.Pair.Key).ToList();
+        var keys = _group.SelectMany(static entry => EffectsOf(entry.Record)).Where(static effect => effect.PreviousModRevision != 0).Select(static effect => effect.KeyValue.Key).ToList();
         keys.Sort(KeyComparer.Instance);
 
         // Only a view that has no write buffered before it can fill the cache.
@@ -126,10 +126,10 @@ public sealed class RollForward : IDisposable
     {
         _replica.Publish();
         cancellationToken.ThrowIfCancellationRequested();
-        while (_replica.HasDeferred)
+        while (_replica.HasBulkDeletions)
         {
             cancellationToken.ThrowIfCancellationRequested();
-            _replica.ApplyDeferred();
+            _replica.CleanUpBulkDeletion();
             _replica.Publish();
         }
     }

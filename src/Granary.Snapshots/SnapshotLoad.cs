@@ -158,7 +158,7 @@ public sealed class SnapshotLoad
                 continue;
             }
 
-            var keyValue = Pair(bucket, revision);
+            var keyValue = ReadKeyValue(bucket, revision);
             _filler.AddChange(revision, keyValue, compacted);
             last = revision.Main;
             if (_filler.IsFull)
@@ -174,7 +174,7 @@ public sealed class SnapshotLoad
         return last;
     }
 
-    private KeyValueWire Pair(BoltCursor bucket, RevisionKey revision)
+    private KeyValueWire ReadKeyValue(BoltCursor bucket, RevisionKey revision)
     {
         try
         {

@@ -81,7 +81,7 @@ public sealed class ModelTests : BackupTest
         var keys = new List<KeyValue>();
         for (var budget = int.MaxValue; cursor.MoveNext(ref budget) is not CursorMove.End and var move; budget = int.MaxValue)
         {
-            keys.AddRange(move == CursorMove.Pair ? [cursor.Read(withValue: true)] : []);
+            keys.AddRange(move == CursorMove.KeyValue ? [cursor.Read(withValue: true)] : []);
         }
 
         return keys;

@@ -43,7 +43,7 @@ public sealed class FragmentTests
     /// <summary>A fake server whose only watch delivers these parts.</summary>
     private sealed class Parts(IReadOnlyList<WatchPart> parts) : ICalls
     {
-        public Task<TResponse> Ask<TRequest, TResponse>(
+        public Task<TResponse> Invoke<TRequest, TResponse>(
             UnaryMethod<TRequest, TResponse> method, TRequest request, CancellationToken cancellationToken, TimeSpan? atMost = null)
             where TRequest : IMessage
             where TResponse : class, IMessage<TResponse> => throw new NotSupportedException();

@@ -9,7 +9,7 @@ internal static class Calls
 {
     private static readonly TimeSpan Deadline = TimeSpan.FromSeconds(30);
 
-    public static async Task<Answer> Ask(Server server, IMessage request, CancellationToken cancellationToken, Metadata? headers = null)
+    public static async Task<Answer> Invoke(Server server, IMessage request, CancellationToken cancellationToken, Metadata? headers = null)
     {
         var kv = new KV.KVClient(server.Calls);
         var leases = new Lease.LeaseClient(server.Calls);
@@ -130,7 +130,7 @@ internal static class Calls
     }
 
     /// <summary>A unary call with raw request bytes, to any method of any service, whether or not the server knows it.</summary>
-    public static async Task<(Status Status, byte[]? Response)> AskRaw(
+    public static async Task<(Status Status, byte[]? Response)> InvokeRaw(
         Server server, string service, string method, byte[] request, CancellationToken cancellationToken)
     {
         var bytes = Marshallers.Create(value => value, value => value);

@@ -157,5 +157,5 @@ public sealed class CompactTests(DefaultPair pair) : ConformanceTest(pair), ICla
         Assert.Equal(("1", 1L), (previous.Value.ToStringUtf8(), previous.Version));
     }
 
-    private Task<Answer> OnSubject(Google.Protobuf.IMessage request) => Calls.Ask(Pair.Subject, request, Cancellation);
+    private Task<Answer> OnSubject(Google.Protobuf.IMessage request) => Calls.Invoke(Pair.Subject, request, Cancellation);
 }

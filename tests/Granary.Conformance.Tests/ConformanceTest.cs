@@ -52,7 +52,7 @@ public abstract class ConformanceTest(Pair pair) : IAsyncLifetime
             return;
         }
 
-        var answer = await Calls.Ask(pair.Subject, request, Cancellation);
+        var answer = await Calls.Invoke(pair.Subject, request, Cancellation);
         _said.Add($"{Rendering.Of(request)} (to Granary only)");
         if (answer.Code != expected.Code || answer.Text != expected.Text)
         {
@@ -62,7 +62,7 @@ public abstract class ConformanceTest(Pair pair) : IAsyncLifetime
 
     internal async Task<Answer> SameAnswer(IMessage request)
     {
-        var (etcd, subject) = await pair.Ask(request, Cancellation);
+        var (etcd, subject) = await pair.Invoke(request, Cancellation);
         _said.Add(Rendering.Of(request));
         return etcd == subject ? subject : throw new XunitException($"{Context()}etcd:    {etcd}\nsubject: {subject}{pair.LastWords()}");
     }

@@ -21,11 +21,11 @@ public sealed class FreshStoreTests
             Put("a"), Everything(), Everything(1), Everything(2), Everything(3),
         })
         {
-            var (etcd, subject) = await pair.Ask(request, Cancellation);
+            var (etcd, subject) = await pair.Invoke(request, Cancellation);
             Assert.True(etcd == subject, $"{Rendering.Of(request)}\netcd:    {etcd}\nsubject: {subject}");
         }
 
-        var (_, first) = await pair.Ask(Everything(), Cancellation);
+        var (_, first) = await pair.Invoke(Everything(), Cancellation);
         Assert.Equal(2, ((RangeResponse)first.Message!).Kvs[0].ModRevision);
     }
 
@@ -42,7 +42,7 @@ public sealed class FreshStoreTests
             Compact(1, physical: true), Compact(1), Everything(1), Compact(3), Everything(2), Everything(3),
         })
         {
-            var (etcd, subject) = await pair.Ask(request, Cancellation);
+            var (etcd, subject) = await pair.Invoke(request, Cancellation);
             Assert.True(etcd == subject, $"{Rendering.Of(request)}\netcd:    {etcd}\nsubject: {subject}");
             answers.Add(subject);
         }

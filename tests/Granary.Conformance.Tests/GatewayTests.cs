@@ -271,15 +271,15 @@ public sealed class GatewayTests(DefaultPair pair) : ConformanceTest(pair), ICla
 
     private async Task Same(string path, string? json, string method = "POST", (string Name, string Value)? header = null)
     {
-        var etcd = await Ask(Pair.Etcd, path, json, method, header);
-        var subject = await Ask(Pair.Subject, path, json, method, header);
+        var etcd = await Invoke(Pair.Etcd, path, json, method, header);
+        var subject = await Invoke(Pair.Subject, path, json, method, header);
         if (etcd != subject)
         {
             throw new XunitException($"{method} {path} {json?[..Math.Min(json.Length, 500)]}\netcd:    {etcd}\nsubject: {subject}");
         }
     }
 
-    private static async Task<GatewayAnswer> Ask(Server server, string path, string? json, string method, (string Name, string Value)? header)
+    private static async Task<GatewayAnswer> Invoke(Server server, string path, string? json, string method, (string Name, string Value)? header)
     {
         using var request = new HttpRequestMessage(new HttpMethod(method), server.Address + path);
         request.Content = json is null ? null : new StringContent(json, Encoding.UTF8, "application/x-www-form-urlencoded");

@@ -183,7 +183,7 @@ public sealed class MaintenanceTests(DefaultPair pair) : ConformanceTest(pair), 
         async Task<Answer> AskOwn(Server server, Func<ulong, string, Google.Protobuf.IMessage> request)
         {
             var member = (await new Protos.Cluster.ClusterClient(server.Calls).MemberListAsync(new MemberListRequest(), cancellationToken: Cancellation)).Members[0];
-            return await Calls.Ask(server, request(member.ID, member.PeerURLs[0]), Cancellation);
+            return await Calls.Invoke(server, request(member.ID, member.PeerURLs[0]), Cancellation);
         }
     }
 

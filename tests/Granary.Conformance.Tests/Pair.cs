@@ -57,7 +57,7 @@ public abstract class Pair(params string[] flags) : IAsyncLifetime
             foreach (var lease in (await new Lease.LeaseClient(server.Channel).LeaseLeasesAsync(new LeaseLeasesRequest(), cancellationToken: cancellationToken)).Leases)
             {
                 // The lease may have expired meanwhile, so the response is not checked.
-                await Calls.Ask(server, new LeaseRevokeRequest { ID = lease.ID }, cancellationToken);
+                await Calls.Invoke(server, new LeaseRevokeRequest { ID = lease.ID }, cancellationToken);
             }
         }
     }
@@ -109,15 +109,15 @@ public abstract class Pair(params string[] flags) : IAsyncLifetime
         var revision = await RevisionAfter(Etcd, everything, cancellationToken);
         await RevisionAfter(Subject, everything, cancellationToken);
         var compaction = Requests.Compact(revision);
-        await Calls.Ask(Etcd, compaction, cancellationToken);
-        await Calls.Ask(Subject, compaction, cancellationToken);
+        await Calls.Invoke(Etcd, compaction, cancellationToken);
+        await Calls.Invoke(Subject, compaction, cancellationToken);
         return revision;
     }
 
-    internal async Task<(Answer Etcd, Answer Subject)> Ask(IMessage request, CancellationToken cancellationToken)
+    internal async Task<(Answer Etcd, Answer Subject)> Invoke(IMessage request, CancellationToken cancellationToken)
     {
-        var etcd = Calls.Ask(Etcd, request, cancellationToken);
-        var subject = Calls.Ask(Subject, request, cancellationToken);
+        var etcd = Calls.Invoke(Etcd, request, cancellationToken);
+        var subject = Calls.Invoke(Subject, request, cancellationToken);
         return (await etcd, await subject);
     }
 
@@ -128,7 +128,7 @@ public abstract class Pair(params string[] flags) : IAsyncLifetime
 
     private static async Task<long> RevisionAfter(Server server, IMessage request, CancellationToken cancellationToken)
     {
-        var answer = await Calls.Ask(server, request, cancellationToken);
+        var answer = await Calls.Invoke(server, request, cancellationToken);
         return answer.Message switch
         {
             PutResponse put => put.Header.Revision,

@@ -68,7 +68,7 @@ public sealed class RandomSequenceTests(DefaultPair pair) : IClassFixture<Defaul
         async Task<Answer> Same(IMessage request)
         {
             said.Add(Rendering.Of(request));
-            var (etcd, subject) = await pair.Ask(request, Cancellation);
+            var (etcd, subject) = await pair.Invoke(request, Cancellation);
             foreach (var message in new[] { etcd.Message, subject.Message }.OfType<IMessage>())
             {
                 Ties.Settle(request, message);

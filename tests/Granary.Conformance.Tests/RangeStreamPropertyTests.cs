@@ -41,7 +41,7 @@ public sealed class RangeStreamPropertyTests(DefaultPair pair) : ConformanceTest
         for (var number = 0; number < Tier.Count(quickCases, full: 10 * quickCases); number++)
         {
             var request = NextRequest();
-            var expected = await Calls.Ask(Pair.Etcd, request, Cancellation);
+            var expected = await Calls.Invoke(Pair.Etcd, request, Cancellation);
             await Check(request, expected, (Disturbance)(number % 4));
             await Write();
         }

@@ -79,7 +79,7 @@ public sealed class RequestSizeTests(SmallRequestPair pair) : ConformanceTest(pa
     [InlineData(MaxFrameBytes * 3)]
     public async Task A_frame_over_the_limit_is_refused_by_its_length(int bytes)
     {
-        var (etcd, subject) = await Pair.Ask(Framed(bytes), Cancellation);
+        var (etcd, subject) = await Pair.Invoke(Framed(bytes), Cancellation);
         Assert.Equal($"grpc: received message larger than max ({bytes} vs. {MaxFrameBytes})", etcd.Text);
 
         // Compares only the code, as clients do. Granary's gRPC library has its own message.

@@ -16,8 +16,8 @@ public sealed class TransportTests(DefaultPair pair) : ConformanceTest(pair), IC
     [InlineData("nope.Svc", "Nothing")]
     public async Task Unknown_methods_and_services_are_named(string service, string method)
     {
-        var (etcd, _) = await Calls.AskRaw(Pair.Etcd, service, method, [], Cancellation);
-        var (subject, _) = await Calls.AskRaw(Pair.Subject, service, method, [], Cancellation);
+        var (etcd, _) = await Calls.InvokeRaw(Pair.Etcd, service, method, [], Cancellation);
+        var (subject, _) = await Calls.InvokeRaw(Pair.Subject, service, method, [], Cancellation);
         Assert.Equal((etcd.StatusCode, etcd.Detail), (subject.StatusCode, subject.Detail));
         Assert.Equal(StatusCode.Unimplemented, subject.StatusCode);
     }
@@ -28,8 +28,8 @@ public sealed class TransportTests(DefaultPair pair) : ConformanceTest(pair), IC
     [InlineData(new byte[] { 0x0a })]
     public async Task Bytes_that_are_no_message_are_refused_and_the_next_call_is_served(byte[] request)
     {
-        var (etcd, _) = await Calls.AskRaw(Pair.Etcd, "etcdserverpb.KV", "Put", request, Cancellation);
-        var (subject, _) = await Calls.AskRaw(Pair.Subject, "etcdserverpb.KV", "Put", request, Cancellation);
+        var (etcd, _) = await Calls.InvokeRaw(Pair.Etcd, "etcdserverpb.KV", "Put", request, Cancellation);
+        var (subject, _) = await Calls.InvokeRaw(Pair.Subject, "etcdserverpb.KV", "Put", request, Cancellation);
         Assert.NotEqual(StatusCode.OK, etcd.StatusCode);
         Assert.Equal(etcd.StatusCode, subject.StatusCode);
         await Same(Put("a"));
@@ -55,8 +55,8 @@ public sealed class TransportTests(DefaultPair pair) : ConformanceTest(pair), IC
     public async Task A_message_beyond_the_frame_limit_is_refused_with_its_code()
     {
         var request = new PutRequest { Key = Bytes("k"), Value = ByteString.CopyFrom(new byte[3 << 20]) };
-        var etcd = await Calls.Ask(Pair.Etcd, request, Cancellation);
-        var subject = await Calls.Ask(Pair.Subject, request, Cancellation);
+        var etcd = await Calls.Invoke(Pair.Etcd, request, Cancellation);
+        var subject = await Calls.Invoke(Pair.Subject, request, Cancellation);
         Assert.Equal(StatusCode.ResourceExhausted, etcd.Code);
         Assert.Equal(etcd.Code, subject.Code);
         await Same(Put("a"));

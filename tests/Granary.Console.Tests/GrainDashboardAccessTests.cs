@@ -25,7 +25,7 @@ public sealed class GrainDashboardAccessTests(Browser browser) : ConsoleTest(bro
         await dashboard.GetByText("Total Activations").WaitForAsync();
         var cookie = Assert.Single(await page.Context.CookiesAsync());
         Assert.Equal(("/console/grains", true, SameSiteAttribute.Strict, false), (cookie.Path, cookie.HttpOnly, cookie.SameSite, cookie.Secure));
-        Assert.Equal(HttpStatusCode.OK, await Ask(cookie.Name, cookie.Value));
+        Assert.Equal(HttpStatusCode.OK, await Invoke(cookie.Name, cookie.Value));
 
         // The cookie is not valid as a token.
         using var read = new HttpRequestMessage(HttpMethod.Post, $"{Server.Address}/v3/kv/range") { Content = JsonContent.Create(new { key = Base64("a") }) };
@@ -37,7 +37,7 @@ public sealed class GrainDashboardAccessTests(Browser browser) : ConsoleTest(bro
         await Eventually.Holds("the cookie is gone", async () => (await page.Context.CookiesAsync()).Count == 0, Generous, Stop);
         await dashboard.ReloadAsync();
         await dashboard.GetByText(Refusal).WaitForAsync();
-        Assert.Equal(HttpStatusCode.Forbidden, await Ask(cookie.Name, cookie.Value));
+        Assert.Equal(HttpStatusCode.Forbidden, await Invoke(cookie.Name, cookie.Value));
     }
 
     [Fact]
@@ -57,7 +57,7 @@ public sealed class GrainDashboardAccessTests(Browser browser) : ConsoleTest(bro
         await page.GetByText(Refusal).WaitForAsync();
         await page.GetByRole(AriaRole.Link, new PageGetByRoleOptions { Name = "the console" }).ClickAsync();
         await Dialog(page).WaitForAsync();
-        Assert.Equal(HttpStatusCode.Forbidden, await Ask($"granary-grains-{new Uri(Server.Address).Port}", new string('0', 64)));
+        Assert.Equal(HttpStatusCode.Forbidden, await Invoke($"granary-grains-{new Uri(Server.Address).Port}", new string('0', 64)));
     }
 
     [Fact]
@@ -74,7 +74,7 @@ public sealed class GrainDashboardAccessTests(Browser browser) : ConsoleTest(bro
         await page.ReloadAsync();
         await SignIn(page, "ann", "anns");
         await Eventually.Holds("the cookie is gone", async () => (await page.Context.CookiesAsync()).Count == 0, Generous, Stop);
-        Assert.Equal(HttpStatusCode.Forbidden, await Ask(left.Name, left.Value));
+        Assert.Equal(HttpStatusCode.Forbidden, await Invoke(left.Name, left.Value));
     }
 
     [Fact]
@@ -86,16 +86,16 @@ public sealed class GrainDashboardAccessTests(Browser browser) : ConsoleTest(bro
         await SignIn(page, "ann", "anns");
         await GrainDashboard(page).WaitForAsync();
         var cookie = Assert.Single(await page.Context.CookiesAsync());
-        Assert.Equal(HttpStatusCode.OK, await Ask(cookie.Name, cookie.Value));
+        Assert.Equal(HttpStatusCode.OK, await Invoke(cookie.Name, cookie.Value));
         Assert.Equal(0, (await Tool.Etcdctl(Server, Stop, "--user", "root:roots", "user", "revoke-role", "ann", "root")).ExitCode);
-        Assert.Equal(HttpStatusCode.Forbidden, await Ask(cookie.Name, cookie.Value));
+        Assert.Equal(HttpStatusCode.Forbidden, await Invoke(cookie.Name, cookie.Value));
     }
 
     // The server's response to the page's request for a cookie.
     private static Task<string> Begin(IPage page, string? token) => page.EvaluateAsync<string>(
         "async (token) => (await fetch('grains/session', { method: 'POST', headers: token ? { Authorization: token } : {} })).text()", token);
 
-    private async Task<HttpStatusCode> Ask(string cookie, string value)
+    private async Task<HttpStatusCode> Invoke(string cookie, string value)
     {
         using var request = new HttpRequestMessage(HttpMethod.Get, Dashboard + "DashboardCounters");
         request.Headers.Add("Cookie", $"{cookie}={value}");

@@ -30,7 +30,7 @@ internal sealed class ReplicatedModel : IDisposable
     public void Write(IMessage request)
     {
         using var view = Replica.View();
-        var evaluation = new BatchEvaluation(view, evaluatesLarge: true, _listedDeletions);
+        var evaluation = new BatchEvaluation(view, evaluatesBulk: true, _listedDeletions);
         try
         {
             evaluation.Write(request, Caller.Server, CancellationToken.None);
@@ -45,11 +45,11 @@ internal sealed class ReplicatedModel : IDisposable
     }
 
     /// <summary>Continues applying the unfinished bulk deletion, if there is one.</summary>
-    public void ApplyDeferred(int maxChanges)
+    public void CleanUpBulkDeletion(int maxChanges)
     {
-        if (Replica.HasDeferred)
+        if (Replica.HasBulkDeletions)
         {
-            Replica.ApplyDeferred(maxChanges);
+            Replica.CleanUpBulkDeletion(maxChanges);
             Replica.Publish();
         }
     }

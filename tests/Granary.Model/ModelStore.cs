@@ -81,13 +81,13 @@ public sealed class ModelStore
         var pairs = new SortedDictionary<ByteString, KeyValue>(Comparer<ByteString>.Create(Order));
         foreach (var change in changes)
         {
-            if (change.Pair is null)
+            if (change.KeyValue is null)
             {
                 pairs.Remove(change.Key);
             }
             else
             {
-                pairs[change.Key] = change.Pair;
+                pairs[change.Key] = change.KeyValue;
             }
         }
 

@@ -36,9 +36,9 @@ public sealed class BatchEvaluationTests
 
                 Assert.Equal(first, evaluation.FirstRevision);
                 Assert.Equal(
-                    model.History.Skip(before).Select(change => (change.Revision, change.Key, change.Pair?.ToString())),
+                    model.History.Skip(before).Select(change => (change.Revision, change.Key, change.KeyValue?.ToString())),
                     evaluation.Commits.SelectMany(commit => commit)
-                        .Select(effect => (effect.Pair.ModRevision, effect.Pair.Key, effect.IsDelete ? null : effect.Pair.ToString())));
+                        .Select(effect => (effect.KeyValue.ModRevision, effect.KeyValue.Key, effect.IsDelete ? null : effect.KeyValue.ToString())));
                 Outcome.Of(() =>
                 {
                     model.Compact(compactions[i]);
@@ -70,7 +70,7 @@ public sealed class BatchEvaluationTests
 
             Assert.Equal(model.History.Count(change => change.Revision >= first), evaluation.ChangeCount);
             Assert.All(
-                evaluation.Commits.SelectMany(commit => commit).GroupBy(effect => effect.Pair.ModRevision),
+                evaluation.Commits.SelectMany(commit => commit).GroupBy(effect => effect.KeyValue.ModRevision),
                 commit => Assert.Equal(model.History.Count(change => change.Revision == commit.Key), commit.Sum(effect => effect.Count)));
         }, iter: 2000);
 
@@ -90,7 +90,7 @@ public sealed class BatchEvaluationTests
         Assert.Equal(9, evaluation.DeleteRange(delete, TestContext.Current.CancellationToken).Deleted);
         Assert.Equal((9, 0), (Assert.Single(Assert.Single(evaluation.Commits)).Bulk?.Count, evaluation.SupersededBytes));
         Assert.Throws<BulkDeletionException>(() => new BatchEvaluation(
-            new ModelView(model), evaluatesLarge: false, listedBytes: 5000).DeleteRange(delete, TestContext.Current.CancellationToken));
+            new ModelView(model), evaluatesBulk: false, listedBytes: 5000).DeleteRange(delete, TestContext.Current.CancellationToken));
     }
 
     [Fact]
@@ -107,15 +107,15 @@ public sealed class BatchEvaluationTests
 
             foreach (var effect in evaluation.Commits.SelectMany(commit => commit))
             {
-                Assert.Equal(newest.GetValueOrDefault(effect.Pair.Key), effect.Previous?.ToString());
+                Assert.Equal(newest.GetValueOrDefault(effect.KeyValue.Key), effect.Previous?.ToString());
                 Assert.Equal(effect.Previous?.ModRevision ?? 0, effect.PreviousModRevision);
                 if (effect.IsDelete)
                 {
-                    newest.Remove(effect.Pair.Key);
+                    newest.Remove(effect.KeyValue.Key);
                 }
                 else
                 {
-                    newest[effect.Pair.Key] = effect.Pair.ToString();
+                    newest[effect.KeyValue.Key] = effect.KeyValue.ToString();
                 }
             }
         }, iter: 1000);

@@ -8,9 +8,9 @@ public sealed class CheckerTests
 {
     private static readonly VoterSet Voters = new([1, 2, 3]);
     private static readonly RaftEntry Write = new(2, EntryKind.Data, "a"u8.ToArray());
-    private static readonly LogBase AfterWrite = new(2, 2, Voters);
+    private static readonly SnapshotMetadata AfterWrite = new(2, 2, Voters);
     private static readonly JournalFrame[] Frames =
-        [new JournalFrame.Base(new(2, 1), 1, new LogBase(1, 1, Voters)), new JournalFrame.Entry(2, Write)];
+        [new JournalFrame.Base(new(2, 1), 1, new SnapshotMetadata(1, 1, Voters)), new JournalFrame.Entry(2, Write)];
 
     private readonly Checker _checker = new(Voters);
 
@@ -49,7 +49,7 @@ public sealed class CheckerTests
     {
         _checker.Trimmed(1, AfterWrite, applied: 2);
         Assert.Empty(_checker.Violations);
-        _checker.Trimmed(1, new LogBase(2, term, new VoterSet([1, 2, lastVoter])), applied);
+        _checker.Trimmed(1, new SnapshotMetadata(2, term, new VoterSet([1, 2, lastVoter])), applied);
         AssertFoundOnce(Checker.Trimming);
     }
 

@@ -12,7 +12,7 @@ public sealed class InitialClusterTests
     [InlineData("HTTPS://A.Example.:443", "https://a.example")]
     public void Two_spellings_are_one_URL(string first, string second)
     {
-        Assert.Null(Parse($"a={first}").ObjectionTo("a", [second]));
+        Assert.Null(Parse($"a={first}").ErrorOf("a", [second]));
         Assert.Contains(
             "occurs twice", Assert.Throws<FormatException>(() => Parse($"a={first},b={second}")).Message, StringComparison.Ordinal);
         Assert.Equal([first, second], Assert.Single(Parse($"a={first},a={second}").Members).Urls);
@@ -23,7 +23,7 @@ public sealed class InitialClusterTests
     [InlineData("http://[::1]:2381")]
     [InlineData("http://[::2]:2380")]
     public void Another_scheme_port_or_host_is_another_URL(string advertised) =>
-        Assert.Contains("but missing from", Parse("a=http://[::1]:2380").ObjectionTo("a", [advertised]), StringComparison.Ordinal);
+        Assert.Contains("but missing from", Parse("a=http://[::1]:2380").ErrorOf("a", [advertised]), StringComparison.Ordinal);
 
     private static InitialCluster Parse(string text) => InitialCluster.Parse(text, static url => url);
 }

@@ -180,9 +180,9 @@ public sealed class LibraryTests : IAsyncLifetime, IRaftTransport
     public async Task The_end_of_a_term_fails_calls_with_a_known_exception()
     {
         await Elect();
-        Assert.True(_node.TryGetLeadership(out var term, out var lost));
+        Assert.True(_node.TryGetLeadership(out var term, out var termEnded));
         await _node.Resign();
-        Assert.True(lost.IsCancellationRequested);
+        Assert.True(termEnded.IsCancellationRequested);
         Assert.True(LibraryCluster.IsEndOfTerm(await Assert.ThrowsAnyAsync<Exception>(() => _node.ForceReplicationAsync(Stop).AsTask())));
         var rejection = await Assert.ThrowsAsync<EtcdException>(() => _node.Propose(new RaftEntry(term, EntryKind.Data, default), Stop));
         Assert.Equal(EtcdError.LeaderChanged, rejection.Error);

@@ -45,7 +45,7 @@ public sealed class RaftLogTests : IDisposable
                         await log.SaveVote(new TermNumber(++term), vote = 0);
                         first = uncommitted + random.Next(3) + 1;
                         entries.Clear();
-                        await log.Install(new LogBase(new RaftIndex(first - 1), new TermNumber(term), log.Voters));
+                        await log.Install(new SnapshotMetadata(new RaftIndex(first - 1), new TermNumber(term), log.Voters));
                         break;
                     case 4:
                         log.Dispose();
@@ -61,7 +61,7 @@ public sealed class RaftLogTests : IDisposable
                 Assert.Equal(entries.Select(Text), log.Read(new RaftIndex(first), RaftIndex.MaxValue, long.MaxValue).Entries.Select(Text));
             }
 
-            await log.Install(new LogBase(log.LastIndex + 1, new TermNumber(term), log.Voters));
+            await log.Install(new SnapshotMetadata(log.LastIndex + 1, new TermNumber(term), log.Voters));
             Assert.InRange(Segments.Length, 1, 2);
         }
         finally
@@ -107,7 +107,7 @@ public sealed class RaftLogTests : IDisposable
         await log.Accept(2, [.. Enumerable.Repeat(new RaftEntry(1, EntryKind.Data, default), 29)]);
         await log.Commit(20, Stop);
         await log.TrimDurably(20);
-        await log.Install(new LogBase(10, 1, log.Voters));
+        await log.Install(new SnapshotMetadata(10, 1, log.Voters));
         Assert.Equal((20, 30), (log.Base.Index, log.LastIndex));
     }
 

@@ -82,7 +82,7 @@ internal sealed class History
 
         var firstReadable = Model.CompactedRevision + 1;
         Assert.Equal(
-            Model.History.Where(change => change.Revision >= firstReadable).Select(change => (change.Revision, change.Key, change.Pair is null)),
+            Model.History.Where(change => change.Revision >= firstReadable).Select(change => (change.Revision, change.Key, change.KeyValue is null)),
             view.Events(firstReadable, long.MaxValue).Select(change => (change.Revision, change.ChangedKey, change.IsDelete)));
         Assert.Equal(Model.Leases, view.Leases().Select(lease => lease.Id));
         foreach (var lease in new long[] { 7, 8 })
@@ -121,8 +121,8 @@ internal sealed class History
             }
 
             var message = view.ReadEvent(told, withPrevious: true);
-            Assert.Equal(change.Pair ?? new KeyValue { Key = change.Key, ModRevision = change.Revision }, message.Kv);
-            Assert.Equal(change.Pair?.CreateRevision == change.Revision ? null : before.GetValueOrDefault(change.Key), message.PrevKv);
+            Assert.Equal(change.KeyValue ?? new KeyValue { Key = change.Key, ModRevision = change.Revision }, message.Kv);
+            Assert.Equal(change.KeyValue?.CreateRevision == change.Revision ? null : before.GetValueOrDefault(change.Key), message.PrevKv);
         }
     }
 

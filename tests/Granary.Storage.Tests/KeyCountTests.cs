@@ -49,7 +49,7 @@ public sealed class KeyCountTests : IDisposable
         }
 
         Assert.Equal(95, changes.Since);
-        Assert.Equal(4, changes.Behind(changes.Since).Count());
+        Assert.Equal(4, changes.After(changes.Since).Count());
     }
 
     [Fact]
@@ -63,9 +63,9 @@ public sealed class KeyCountTests : IDisposable
                 for (var i = 0; i < changes.Length; i++)
                 {
                     log.Write(changes[i].Request, Stop);
-                    if (i % 3 == 0 && replica.HasDeferred)
+                    if (i % 3 == 0 && replica.HasBulkDeletions)
                     {
-                        replica.ApplyDeferred(maxChanges: Keys);
+                        replica.CleanUpBulkDeletion(maxChanges: Keys);
                         replica.Publish();
                     }
 

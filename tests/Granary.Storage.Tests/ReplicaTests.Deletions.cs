@@ -27,10 +27,10 @@ public abstract partial class ReplicaTests
             using var view = replica.View();
             Assert.Equal(100, view.Events(deleted, deleted).Count());
             history.MustReadAlike([Everything()]);
-            ApplyDeferred(replica, 1);
+            CleanUpBulkDeletion(replica, 1);
         }
 
-        Assert.False(replica.HasDeferred);
+        Assert.False(replica.HasBulkDeletions);
     }
 
     [Fact]
@@ -40,24 +40,24 @@ public abstract partial class ReplicaTests
         using var replica = new Replica(place.Open());
         var history = new History(replica, listedDeletions: 0);
         PutAndDelete(history);
-        Assert.True(replica.HasDeferred);
+        Assert.True(replica.HasBulkDeletions);
         Assert.True(replica.WaitForSpace().IsCompleted);
         var settled = replica.SettledView(Stop).AsTask();
         var room = replica.WaitForSpace();
         Assert.False(room.IsCompleted);
-        while (replica.HasDeferred)
+        while (replica.HasBulkDeletions)
         {
-            ApplyDeferred(replica, 1);
+            CleanUpBulkDeletion(replica, 1);
         }
 
         (await settled.WaitAsync(TimeSpan.FromSeconds(60), Stop)).Dispose();
         await room.WaitAsync(TimeSpan.FromSeconds(60), Stop);
 
         PutAndDelete(history);
-        Assert.True(replica.HasDeferred);
+        Assert.True(replica.HasBulkDeletions);
         settled = replica.SettledView(Stop).AsTask();
         room = replica.WaitForSpace();
-        replica.StopDeferred(new InvalidOperationException("the log has failed"));
+        replica.StopBulkDeletions(new InvalidOperationException("the log has failed"));
         await Assert.ThrowsAsync<InvalidOperationException>(() => settled.WaitAsync(TimeSpan.FromSeconds(60), Stop));
         await Assert.ThrowsAsync<InvalidOperationException>(() => replica.SettledView(Stop).AsTask());
         await room.WaitAsync(TimeSpan.FromSeconds(60), Stop);
@@ -81,9 +81,9 @@ public abstract partial class ReplicaTests
         Assert.False(settled.IsCompleted);
         PutAndDelete(history);
         var view = await settled.WaitAsync(TimeSpan.FromSeconds(60), Stop);
-        Assert.True(replica.HasDeferred);
+        Assert.True(replica.HasBulkDeletions);
         Assert.True(view.Revision < history.Model.Revision);
-        Assert.Empty(view.State.Deferred);
+        Assert.Empty(view.State.BulkDeletions);
         Assert.Equal(2, replica.OpenViewCount);
         view.Dispose();
         Assert.Equal(1, replica.OpenViewCount);
@@ -99,13 +99,13 @@ public abstract partial class ReplicaTests
         replica.Pin.Update(position: null, pinned: owed ? 0 : null, steps: 0);
         var history = new History(replica, listedDeletions: 0);
         PutAndDelete(history);
-        ApplyDeferred(replica, 4);
-        Assert.False(replica.CanApplyDeferred);
+        CleanUpBulkDeletion(replica, 4);
+        Assert.False(replica.CanCleanUpBulkDeletion);
         history.Compact(history.Model.Revision);
-        Assert.Equal(!owed, replica.CanApplyDeferred);
-        while (replica.HasDeferred)
+        Assert.Equal(!owed, replica.CanCleanUpBulkDeletion);
+        while (replica.HasBulkDeletions)
         {
-            ApplyDeferred(replica, 1);
+            CleanUpBulkDeletion(replica, 1);
             history.MustReadAlike([Everything()]);
         }
 
@@ -123,15 +123,15 @@ public abstract partial class ReplicaTests
             PutAndDelete(history);
         }
 
-        Assert.Equal(20, replica.State.Deferred.Count);
+        Assert.Equal(20, replica.State.BulkDeletions.Count);
         history.MustReadAlike([Everything()]);
         history.Compact(history.Model.Revision);
-        while (replica.CanApplyDeferred)
+        while (replica.CanCleanUpBulkDeletion)
         {
-            ApplyDeferred(replica, 10);
+            CleanUpBulkDeletion(replica, 10);
         }
 
-        Assert.False(replica.HasDeferred);
+        Assert.False(replica.HasBulkDeletions);
         history.MustReadAlike([Everything()]);
     }
 
@@ -169,7 +169,7 @@ public abstract partial class ReplicaTests
         {
             history.Write(Put("k", "v"));
             history.Write(new DeleteRangeRequest { Key = ByteString.CopyFromUtf8("k"), RangeEnd = ByteString.CopyFromUtf8("l") });
-            Assert.InRange(replica.State.Deferred.Count, 1, 16);
+            Assert.InRange(replica.State.BulkDeletions.Count, 1, 16);
         }
 
         history.MustReadAlike([Everything()]);

@@ -38,7 +38,7 @@ public abstract partial class ReplicaTests
                         replica.Sizes.Scan(Stop);
                     }
 
-                    ApplyDeferred(replica, 1);
+                    CleanUpBulkDeletion(replica, 1);
                 }
 
                 ApplyAllDeferred(replica);
@@ -85,7 +85,7 @@ public abstract partial class ReplicaTests
     private static long SizeOf(ModelStore model)
     {
         var compacted = Math.Max(model.CompactedRevision, 1);
-        var later = model.History.Where(change => change.Revision > compacted && change.Pair is not null).Select(change => change.Pair!);
+        var later = model.History.Where(change => change.Revision > compacted && change.KeyValue is not null).Select(change => change.KeyValue!);
         var versions = model.PairsAt(compacted).Concat(later).ToList();
         var entries = versions.Count + model.Leases.Count;
         return versions.Sum(static version => version.Key.Length + version.Value.Length) + (entries * RetainedData.EntryBytes);

@@ -42,7 +42,7 @@ public abstract partial class ReplicaTests(bool onDisk)
                     compaction.Step();
                     if (i % 3 == 0)
                     {
-                        ApplyDeferred(replica, 1);
+                        CleanUpBulkDeletion(replica, 1);
                     }
                 }
 
@@ -77,7 +77,7 @@ public abstract partial class ReplicaTests(bool onDisk)
                 foreach (var request in writes)
                 {
                     history.Write(request);
-                    ApplyDeferred(replica, 20);
+                    CleanUpBulkDeletion(replica, 20);
                 }
 
                 history.Compact(compactTo);
@@ -118,7 +118,7 @@ public abstract partial class ReplicaTests(bool onDisk)
                         history.MustTellEventsAlike();
                     }
 
-                    ApplyDeferred(replica, 1);
+                    CleanUpBulkDeletion(replica, 1);
                 }
 
                 MustBeAsTheModelSays();
@@ -165,7 +165,7 @@ public abstract partial class ReplicaTests(bool onDisk)
                 if (index % 3 == 0)
                 {
                     copy.Publish();
-                    ApplyDeferred(copy, 1);
+                    CleanUpBulkDeletion(copy, 1);
                 }
             }
 
@@ -175,20 +175,20 @@ public abstract partial class ReplicaTests(bool onDisk)
             Assert.Equal(Dump(replica), Dump(copy));
         }, iter: Iterations);
 
-    protected static void ApplyDeferred(Replica replica, int changes)
+    protected static void CleanUpBulkDeletion(Replica replica, int changes)
     {
-        if (replica.HasDeferred && changes > 0)
+        if (replica.HasBulkDeletions && changes > 0)
         {
-            replica.ApplyDeferred(changes);
+            replica.CleanUpBulkDeletion(changes);
             replica.Publish();
         }
     }
 
     protected static void ApplyAllDeferred(Replica replica)
     {
-        while (replica.HasDeferred)
+        while (replica.HasBulkDeletions)
         {
-            ApplyDeferred(replica, 10);
+            CleanUpBulkDeletion(replica, 10);
         }
     }
 

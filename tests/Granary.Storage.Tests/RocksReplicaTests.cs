@@ -33,7 +33,7 @@ public sealed class RocksReplicaTests() : ReplicaTests(onDisk: true)
         for (var i = 0; i < writes.Length; i++)
         {
             history.Write(writes[i]);
-            ApplyDeferred(replica, i % 2);
+            CleanUpBulkDeletion(replica, i % 2);
             if (i % 5 == 2)
             {
                 history.Compact(compactTo);

@@ -30,7 +30,7 @@ public sealed class ScanStepTests : IDisposable
     {
         PutAll();
         _log.Write(new DeleteRangeRequest { Key = ByteString.CopyFromUtf8("k"), RangeEnd = ByteString.CopyFromUtf8("l") }, Stop);
-        Assert.True(_replica.HasDeferred);
+        Assert.True(_replica.HasBulkDeletions);
         MustYield(0, 0);
     }
 
@@ -56,9 +56,9 @@ public sealed class ScanStepTests : IDisposable
     {
         PutAll();
         _log.Write(new DeleteRangeRequest { Key = ByteString.CopyFromUtf8("k"), RangeEnd = ByteString.CopyFromUtf8("l") }, Stop);
-        while (_replica.HasDeferred)
+        while (_replica.HasBulkDeletions)
         {
-            _replica.ApplyDeferred();
+            _replica.CleanUpBulkDeletion();
             _replica.Publish();
         }
 

@@ -43,7 +43,7 @@ public sealed class StoreCursorTests
     }
 
     [Theory]
-    [InlineData(CursorMove.Pair)]
+    [InlineData(CursorMove.KeyValue)]
     [InlineData(CursorMove.End)]
     public void Ascending_seeks_skip_the_entries_after_a_snapshot_only_once(CursorMove result)
     {
@@ -55,7 +55,7 @@ public sealed class StoreCursorTests
         PutAll(store);
         using var cursor = snapshot.Scan(Family.Latest, default, result == CursorMove.End ? Key(Keys - 1) : null);
         Assert.Equal(CursorMove.Paused, cursor.TrySeek(Key(1)));
-        Assert.Equal(result == CursorMove.Pair, cursor.MoveNext());
+        Assert.Equal(result == CursorMove.KeyValue, cursor.MoveNext());
 
         for (var i = 2; i < Keys; i++)
         {
@@ -81,7 +81,7 @@ public sealed class StoreCursorTests
         {
             using var snapshot = store.Snapshot();
             using var cursor = snapshot.Scan(Family.Latest, default, null);
-            return cursor.TryMoveNext() == CursorMove.Pair;
+            return cursor.TryMoveNext() == CursorMove.KeyValue;
         }
     }
 

@@ -54,7 +54,7 @@ public sealed class Format1StepTests : IDisposable
         using var replica = new Replica(_new);
         using var view = replica.View();
         var oldest = Math.Max(compacted, 2);
-        Assert.False(replica.HasDeferred);
+        Assert.False(replica.HasBulkDeletions);
         Assert.Empty(view.AttachedKeys(LeaseId));
         Assert.Equal(keysAtOldestRevision, Keys(view, oldest));
         Assert.Equal("c", Keys(view, view.Revision));

@@ -37,7 +37,7 @@ internal sealed partial class RangeBalancer(
             await Task.Delay(isChurn ? options.ChurnInterval : Period, time, stoppingToken);
             var (leader, before) = (leadership.Leader, last);
             last = time.GetTimestamp();
-            if (!leader.IsOwn || replica.State.Ranges is not { } map)
+            if (!leader.IsLocal || replica.State.Ranges is not { } map)
             {
                 planner = null;
                 continue;

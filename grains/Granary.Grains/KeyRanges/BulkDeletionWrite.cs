@@ -38,7 +38,7 @@ internal sealed class BulkDeletionWrite : IDisposable
     {
         Write = write;
         View = view;
-        Evaluation = new BatchEvaluation(view, evaluatesLarge: true, listedDeletions);
+        Evaluation = new BatchEvaluation(view, evaluatesBulk: true, listedDeletions);
         _keys = write.Request is DeleteRangeRequest delete ? new KeyRange(delete.Key, delete.RangeEnd) : null;
     }
 
@@ -62,7 +62,7 @@ internal sealed class BulkDeletionWrite : IDisposable
     {
         if (_keys is { } keys && !IsOutdated)
         {
-            IsOutdated = written.Commits.Any(commit => commit.Any(change => change.Bulk is not null || keys.Contains(change.Pair.Key)));
+            IsOutdated = written.Commits.Any(commit => commit.Any(change => change.Bulk is not null || keys.Contains(change.KeyValue.Key)));
         }
     }
 

@@ -54,7 +54,7 @@ internal sealed class ChunkEvaluation : IDisposable
     public bool Step(int maxEntries)
     {
         var move = CursorMove.End;
-        while (_cursor is not null && (move = _cursor.MoveNext(ref maxEntries)) == CursorMove.Pair)
+        while (_cursor is not null && (move = _cursor.MoveNext(ref maxEntries)) == CursorMove.KeyValue)
         {
             if (_part.Kvs.Count == _maxKeyValues || _bytes >= MaxBytes)
             {

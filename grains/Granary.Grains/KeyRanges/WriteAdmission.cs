@@ -18,6 +18,6 @@ internal static class WriteAdmission
         }
 
         // The disk may fill up before the quota is reached, also with other programs' files. Deletions and compactions are still admitted.
-        EtcdException.ThrowIf(log.Shortage is not null && AlarmRules.TakesSpace(request) ? EtcdError.NoSpace : null);
+        EtcdException.ThrowIf(log.NoSpaceReason is not null && AlarmRules.TakesSpace(request) ? EtcdError.NoSpace : null);
     }
 }

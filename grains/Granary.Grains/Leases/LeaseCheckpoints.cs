@@ -79,7 +79,7 @@ internal sealed class LeaseCheckpoints(long term, LeaseTimers timers, Func<IEnum
     private async Task Write(Lease[] leases, long minAgeSeconds)
     {
         // Without disk space, renewals could not clear the checkpoints.
-        if (!log.IsLeading || log.Shortage is not null)
+        if (!log.IsLeading || log.NoSpaceReason is not null)
         {
             return;
         }

@@ -155,7 +155,7 @@ internal sealed class LeaseGrain(
         return _timers.All.Select(lease => new LeaseRemaining(lease.Id, _timers.Remaining(lease))).ToArray();
     }
 
-    private bool IsCurrentTerm() => leadership.Leader is { IsOwn: true } leader && leader.Term == _term;
+    private bool IsCurrentTerm() => leadership.Leader is { IsLocal: true } leader && leader.Term == _term;
 
     /// <summary>
     /// Confirms leadership in this grain's term. Another leader, or a later term's grain on this silo, may have newer lease state.

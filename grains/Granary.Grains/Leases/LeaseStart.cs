@@ -20,7 +20,7 @@ internal sealed partial class LeaseStart(IGrainFactory grains, ILeadership leade
             var leader = leadership.Leader;
             try
             {
-                if (leader.IsOwn && leader.Term != started)
+                if (leader.IsLocal && leader.Term != started)
                 {
                     await Task.WhenAll(Enumerable.Range(0, LeaseGrainKey.Slots).Select(slot =>
                         grains.GetGrain<ILeaseGrain>(LeaseGrainKey.Of(leader.Term, slot)).Start().AsTask()));

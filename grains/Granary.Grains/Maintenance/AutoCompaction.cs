@@ -89,7 +89,7 @@ public sealed partial class AutoCompaction(
     {
         // In a cluster, only the leader compacts.
         var leader = leadership.Leader;
-        if (!leader.IsOwn || revision <= 0 || revision <= Math.Max(_compacted, replica.State.CompactedRevision))
+        if (!leader.IsLocal || revision <= 0 || revision <= Math.Max(_compacted, replica.State.CompactedRevision))
         {
             return true;
         }

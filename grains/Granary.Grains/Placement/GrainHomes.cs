@@ -15,7 +15,7 @@ internal sealed class GrainHomes(ILeadership leadership, ILocalSiloDetails silo)
     {
         var leader = leadership.Leader;
         return leader.Term != KeyRangeGrainKey.Term(grain.Key.ToString()!) ? null
-            : leader.IsOwn ? silo.SiloAddress
+            : leader.IsLocal ? silo.SiloAddress
             : leader.Silo.Length > 0 ? SiloAddress.FromParsableString(leader.Silo)
             : null;
     }

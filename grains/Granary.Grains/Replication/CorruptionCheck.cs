@@ -23,7 +23,7 @@ internal sealed partial class CorruptionCheck(
         while (options.Interval > TimeSpan.Zero && !stoppingToken.IsCancellationRequested)
         {
             await Task.Delay(options.Interval, stoppingToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-            if (leadership.Leader.IsOwn && !stoppingToken.IsCancellationRequested)
+            if (leadership.Leader.IsLocal && !stoppingToken.IsCancellationRequested)
             {
                 try
                 {

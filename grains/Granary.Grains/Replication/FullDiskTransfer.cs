@@ -16,7 +16,7 @@ internal sealed partial class FullDiskTransfer(
     private static readonly TimeSpan ResponseTimeout = TimeSpan.FromSeconds(1);
 
     // A transient shortage does not justify the calls that a leader change disrupts.
-    private static readonly TimeSpan ShortageTimeout = TimeSpan.FromSeconds(3);
+    private static readonly TimeSpan NoSpaceTimeout = TimeSpan.FromSeconds(3);
 
     protected override async Task ExecuteAsync(CancellationToken stoppingToken)
     {
@@ -25,7 +25,7 @@ internal sealed partial class FullDiskTransfer(
         {
             await Task.Delay(CheckInterval, time, stoppingToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             since = roles.IsOwnDiskFull ? since ?? time.GetTimestamp() : null;
-            if (since is { } begin && time.GetElapsedTime(begin) > ShortageTimeout && !stoppingToken.IsCancellationRequested)
+            if (since is { } begin && time.GetElapsedTime(begin) > NoSpaceTimeout && !stoppingToken.IsCancellationRequested)
             {
                 since = null;
                 await TransferLeadership(stoppingToken);
@@ -37,7 +37,7 @@ internal sealed partial class FullDiskTransfer(
     {
         var candidates = await Task.WhenAll(silos.GetApproximateSiloStatuses(onlyActive: true).Keys
             .Where(address => !address.Equals(silos.SiloAddress))
-            .Select(address => replicas.Ask(address.ToParsableString(), static (replica, token) => replica.Successor(token), ResponseTimeout, stoppingToken)));
+            .Select(address => replicas.Invoke(address.ToParsableString(), static (replica, token) => replica.Successor(token), ResponseTimeout, stoppingToken)));
         if (candidates.FirstOrDefault(static member => member != 0) is not 0 and var successor)
         {
             Log.Transfers(logger, successor);

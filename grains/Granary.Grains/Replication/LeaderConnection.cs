@@ -14,7 +14,7 @@ public sealed class LeaderConnection
     // Longer than a silo takes to close a silent connection, and than the gaps between failed probes while every second response is lost.
     private static readonly TimeSpan LossPeriod = TimeSpan.FromSeconds(20);
 
-    private readonly ConcurrentDictionary<EndPoint, LastTime> _failures = new();
+    private readonly ConcurrentDictionary<EndPoint, LastSeen> _failures = new();
     private readonly Lock _gate = new();
     private volatile Link? _link;
 
@@ -27,7 +27,7 @@ public sealed class LeaderConnection
     /// <summary>Returns a token for the next call, which is canceled when the term is over or a connection closes.</summary>
     public CancellationToken TokenOf(Leader leader)
     {
-        if (leader.IsOwn)
+        if (leader.IsLocal)
         {
             return CancellationToken.None;
         }
@@ -39,15 +39,15 @@ public sealed class LeaderConnection
 
         lock (_gate)
         {
-            if (leader.Over.IsCancellationRequested)
+            if (leader.TermEnded.IsCancellationRequested)
             {
-                return leader.Over;
+                return leader.TermEnded;
             }
 
             if (!ReferenceEquals(_link?.Leader, leader) || _link.Broken.IsCancellationRequested)
             {
                 // The source is collected with its term.
-                _link = new Link(leader, CancellationTokenSource.CreateLinkedTokenSource(leader.Over));
+                _link = new Link(leader, CancellationTokenSource.CreateLinkedTokenSource(leader.TermEnded));
             }
 
             return _link.Broken.Token;
@@ -71,7 +71,7 @@ public sealed class LeaderConnection
 
     private static IPEndPoint EndPointOf(string silo) => SiloAddress.FromParsableString(silo).Endpoint;
 
-    private void RecordFailure(EndPoint silo) => _failures.GetOrAdd(silo, static (_, time) => new LastTime(time), Time).Note();
+    private void RecordFailure(EndPoint silo) => _failures.GetOrAdd(silo, static (_, time) => new LastSeen(time), Time).Mark();
 
     private sealed record Link(Leader Leader, CancellationTokenSource Broken);
 }

@@ -11,7 +11,7 @@ public sealed class OtherReplicas(IGrainFactory grains)
     /// <param name="timeout">The timeout for the response.</param>
     /// <param name="cancellationToken">A token that cancels the call.</param>
     /// <exception cref="OperationCanceledException">The token was canceled.</exception>
-    public async Task<T?> Ask<T>(string silo, Func<IReplicaGrain, CancellationToken, ValueTask<T>> ask, TimeSpan timeout, CancellationToken cancellationToken)
+    public async Task<T?> Invoke<T>(string silo, Func<IReplicaGrain, CancellationToken, ValueTask<T>> ask, TimeSpan timeout, CancellationToken cancellationToken)
     {
         using var deadline = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
         deadline.CancelAfter(timeout);
@@ -30,7 +30,7 @@ public sealed class OtherReplicas(IGrainFactory grains)
     public async Task<bool> Responds(string silo, TimeSpan timeout, CancellationToken cancellationToken)
     {
         // The call is not canceled, because Orleans would queue each cancellation for as long as the member is down.
-        var probe = Ask(
+        var probe = Invoke(
             silo, static async (replica, _) => await replica.AppliedIndex(CancellationToken.None) >= 0, timeout, cancellationToken);
         await ((Task)probe).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         cancellationToken.ThrowIfCancellationRequested();

@@ -17,11 +17,11 @@ public sealed partial class ReplicaComparison(
     public async Task<(long Revision, IReadOnlyList<ulong> Members)> Differing(TimeSpan timeout, CancellationToken cancellationToken)
     {
         var revision = replica.State.Revision;
-        var leader = leadership.Leader is { IsOwn: false, Silo: var silo } ? silo : silos.SiloAddress.ToParsableString();
+        var leader = leadership.Leader is { IsLocal: false, Silo: var silo } ? silo : silos.SiloAddress.ToParsableString();
         var asked = silos.GetApproximateSiloStatuses(onlyActive: true).Keys
             .Select(static address => address.ToParsableString())
             .OrderBy(address => address != leader)
-            .Select(address => replicas.Ask(address, (replica, token) => replica.HashAt(revision, token), timeout, cancellationToken));
+            .Select(address => replicas.Invoke(address, (replica, token) => replica.HashAt(revision, token), timeout, cancellationToken));
         var responses = await Task.WhenAll(asked);
         var hashes = responses.OfType<ReplicaHash>().ToList();
         if (hashes.Count < responses.Length)

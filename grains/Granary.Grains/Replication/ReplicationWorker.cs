@@ -27,7 +27,7 @@ internal sealed partial class ReplicationWorker(
             var leader = leadership.Leader;
             try
             {
-                if (leader.IsOwn || leader.Term == 0)
+                if (leader.IsLocal || leader.Term == 0)
                 {
                     await leadership.Changed(leader, stoppingToken);
                 }
@@ -38,7 +38,7 @@ internal sealed partial class ReplicationWorker(
             }
             catch (Exception exception)
             {
-                if (!stoppingToken.IsCancellationRequested && !leader.Over.IsCancellationRequested)
+                if (!stoppingToken.IsCancellationRequested && !leader.TermEnded.IsCancellationRequested)
                 {
                     Log.Failed(logger, exception.Message);
                 }

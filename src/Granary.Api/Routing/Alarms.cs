@@ -16,7 +16,7 @@ internal sealed class Alarms(Replica replica, ICommitLog log, LeaderWrites write
     public IEnumerable<AlarmMember> Active(AlarmType kind = AlarmType.None)
     {
         var state = replica.State;
-        AlarmMember[] ofDisk = log.Shortage is null ? [] : [new AlarmMember { MemberID = member.Id, Alarm = AlarmType.Nospace }];
+        AlarmMember[] ofDisk = log.NoSpaceReason is null ? [] : [new AlarmMember { MemberID = member.Id, Alarm = AlarmType.Nospace }];
         return state.Alarms.Select(alarm => alarm.Clone()).Union(ofDisk).Where(alarm => kind == AlarmType.None || alarm.Alarm == kind);
     }
 

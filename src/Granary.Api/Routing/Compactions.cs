@@ -15,7 +15,7 @@ internal sealed class Compactions(
         try
         {
             var (response, leader) = await writes.Write(new CompactionWrite(router, request, cancellationToken), caller, cancellationToken);
-            await WaitLocally(request, isApplied: leader.IsOwn, cancellationToken);
+            await WaitLocally(request, isApplied: leader.IsLocal, cancellationToken);
             member.Complete(response.Header);
             return response;
         }

@@ -146,7 +146,7 @@ internal sealed class GrainRouter(IGrainFactory grains, RangeWriters writers, Ke
 
         public IKeyspaceGrain Keyspace { get; } = grains.GetGrain<IKeyspaceGrain>(KeyRangeGrainKey.OfKeyspace(term));
 
-        public IRangeWriter Writer(Leader leader, int position) => leader.IsOwn
+        public IRangeWriter Writer(Leader leader, int position) => leader.IsLocal
             ? _own[position] ??= writers.Of(KeyRangeGrainKey.Of(term, map.IdAt(position)))
             : _remote[position] ??= grains.GetGrain<IKeyRangeGrain>(KeyRangeGrainKey.Of(term, map.IdAt(position)));
 

@@ -32,7 +32,7 @@ internal sealed class LeaderResponses(
 
     /// <summary>Whether a call may have failed only because its leader is gone or unreachable.</summary>
     public static bool MayBeLeaderChange(EtcdException exception, Leader leader) =>
-        exception.OutcomeUnknown || exception.Error == EtcdError.LeaderChanged || (exception.Error == EtcdError.Stopped && !leader.IsOwn);
+        exception.OutcomeUnknown || exception.Error == EtcdError.LeaderChanged || (exception.Error == EtcdError.Stopped && !leader.IsLocal);
 
     /// <summary>Makes an idempotent call on one leader, and waits for the first response.</summary>
     /// <exception cref="EtcdException">The call was rejected, or no response is to be expected.</exception>
@@ -45,7 +45,7 @@ internal sealed class LeaderResponses(
     /// <summary>Makes an idempotent call, and repeats it while its response may have been lost. The first response counts.</summary>
     /// <param name="over">Ends the repetitions, but not the wait.</param>
     public ValueTask<T> Hedge<T>(Leader leader, Func<Leader, ValueTask<T>> call, CancellationToken over) =>
-        leader.IsOwn ? call(leader) : HedgeRemote(leader, call, over);
+        leader.IsLocal ? call(leader) : HedgeRemote(leader, call, over);
 
     /// <summary>Waits for the response to a call.</summary>
     /// <param name="write">Set for a write, which cannot simply be repeated.</param>
@@ -59,7 +59,7 @@ internal sealed class LeaderResponses(
         }
 
         // This member's own writes complete or fail by themselves when it loses leadership.
-        return leader.IsOwn ? Await(leader, call.AsTask(), write: null, CancellationToken.None) : Await(leader, call.AsTask(), write, over);
+        return leader.IsLocal ? Await(leader, call.AsTask(), write: null, CancellationToken.None) : Await(leader, call.AsTask(), write, over);
     }
 
     /// <summary>Waits briefly before a retry. A change of the leader, or progress in following it, ends the wait early.</summary>
@@ -109,7 +109,7 @@ internal sealed class LeaderResponses(
         {
             throw UnknownOutcome();
         }
-        catch (OrleansException) when (!leader.IsOwn)
+        catch (OrleansException) when (!leader.IsLocal)
         {
             leadership.ReportUnreachable(leader);
             throw UnknownOutcome();

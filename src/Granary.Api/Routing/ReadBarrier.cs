@@ -43,7 +43,7 @@ internal sealed class ReadBarrier(
 
     private async ValueTask PassInCluster(CancellationToken cancellationToken)
     {
-        if (leadership.Leader.IsOwn && await TryConfirmOwn(cancellationToken))
+        if (leadership.Leader.IsLocal && await TryConfirmLocal(cancellationToken))
         {
             return;
         }
@@ -61,7 +61,7 @@ internal sealed class ReadBarrier(
         }
     }
 
-    private async ValueTask<bool> TryConfirmOwn(CancellationToken cancellationToken)
+    private async ValueTask<bool> TryConfirmLocal(CancellationToken cancellationToken)
     {
         try
         {
@@ -100,9 +100,9 @@ internal sealed class ReadBarrier(
     private async Task<bool> TryReadIndex(CancellationToken timeout)
     {
         var leader = await leadership.WaitForLeader(timeout);
-        if (leader.IsOwn)
+        if (leader.IsLocal)
         {
-            return await TryConfirmOwn(timeout);
+            return await TryConfirmLocal(timeout);
         }
 
         using var either = CancellationTokenSource.CreateLinkedTokenSource(timeout, connection.TokenOf(leader));

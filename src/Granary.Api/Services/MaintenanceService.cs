@@ -70,7 +70,7 @@ internal sealed class MaintenanceService(
 
         status.Errors.AddRange(alarms.Active().Select(static alarm =>
             (alarm.MemberID == 0 ? "" : $"memberID:{alarm.MemberID} ") + $"alarm:{alarm.Alarm.ToString().ToUpperInvariant()} "));
-        if ((probe.Failure ?? log.Shortage) is { } trouble)
+        if ((probe.Failure ?? log.NoSpaceReason) is { } trouble)
         {
             status.Errors.Add(trouble);
         }
@@ -149,7 +149,7 @@ internal sealed class MaintenanceService(
     public async Task<MoveLeaderResponse> MoveLeader(MoveLeaderRequest request, CallContext call)
     {
         callers.Admin(call);
-        EtcdException.ThrowIf(leadership.Leader.IsOwn ? null : EtcdError.NotLeader);
+        EtcdException.ThrowIf(leadership.Leader.IsLocal ? null : EtcdError.NotLeader);
         if (request.TargetID != member.Id)
         {
             await members.TransferLeadership(request.TargetID, call.CancellationToken);

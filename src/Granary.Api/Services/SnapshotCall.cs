@@ -44,7 +44,7 @@ internal sealed class SnapshotCall(
         await _gathering.WaitAsync(cancellationToken);
         try
         {
-            if (replica.IsDeferredHeldUp)
+            if (replica.IsBulkDeletionBlocked)
             {
                 throw new IOException("the disk is full and a large deletion is waiting for disk space; compact the store to let it finish");
             }

@@ -20,7 +20,7 @@ internal sealed class ClusterLoads(MemberLoads own, LocalMember local, IMembers 
         var others = members.LastKnown.Where(member => member.Id != local.Id && member.Silo.Length > 0).ToList();
         var asked = Task.WhenAll(others.Select(member => members.Version < ClusterVersion.RangesAndLimits
             ? Task.FromResult<MemberLoad?>(null)
-            : replicas.Ask(member.Silo, (replica, token) => replica.Load(watchedPrefix, token), Timeout, cancellationToken)));
+            : replicas.Invoke(member.Silo, (replica, token) => replica.Load(watchedPrefix, token), Timeout, cancellationToken)));
         var here = await own.OfThisMember(watchedPrefix);
         var loads = await asked;
         return new ClusterLoad([here, .. loads.OfType<MemberLoad>()], [.. others.Where((_, i) => loads[i] is null).Select(static member => member.Name)]);

@@ -105,7 +105,7 @@ internal sealed class ClusterQuota(
     private async Task Fetch(RegisteredMember voter)
     {
         // The call is not canceled, because Orleans would queue each cancellation for as long as the member is down.
-        var call = replicas.Ask(voter.Silo, static (replica, _) => replica.Load(null, CancellationToken.None), Interval, default);
+        var call = replicas.Invoke(voter.Silo, static (replica, _) => replica.Load(null, CancellationToken.None), Interval, default);
         await ((Task)call).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         if (call.IsCompletedSuccessfully && await call is { } load)
         {

@@ -47,11 +47,11 @@ public sealed partial class BackupAgent(
         do
         {
             var leader = leadership.Leader;
-            using var term = CancellationTokenSource.CreateLinkedTokenSource(stopping, leader.Over);
-            if (leader.Id != 0 && !leader.Over.IsCancellationRequested)
+            using var term = CancellationTokenSource.CreateLinkedTokenSource(stopping, leader.TermEnded);
+            if (leader.Id != 0 && !leader.TermEnded.IsCancellationRequested)
             {
                 monitor.ClearErrors();
-                UntilCanceled(leader.IsOwn ? () => RunAsLeader(target, leader, term.Token) : () => RunAsFollower(target, leader, term.Token));
+                UntilCanceled(leader.IsLocal ? () => RunAsLeader(target, leader, term.Token) : () => RunAsFollower(target, leader, term.Token));
             }
         }
         while (!stopping.WaitHandle.WaitOne(RolePollInterval));

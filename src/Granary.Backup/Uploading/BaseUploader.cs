@@ -66,7 +66,7 @@ internal sealed partial class BaseUploader(
             progress.AddTerm(newest);
             progress.SetBases([.. listing.Bases, newest], new RestorePoint(newest.Index, newest.Revision, newest.Time), reachesChain: true, bytesSinceBase: 0);
             progress.ChangesDue.Notify();
-            LogBase(logger, newest.Revision, newest.Bytes);
+            SnapshotMetadata(logger, newest.Revision, newest.Bytes);
             if (closesGap && (reach is not null || hasLoss))
             {
                 monitor.Gaps.Add(1);
@@ -106,7 +106,7 @@ internal sealed partial class BaseUploader(
     }
 
     [LoggerMessage(3, LogLevel.Information, "The backup has a new base snapshot at revision {Revision}, of {Bytes} bytes.")]
-    private static partial void LogBase(ILogger logger, long revision, long bytes);
+    private static partial void SnapshotMetadata(ILogger logger, long revision, long bytes);
 
     [LoggerMessage(4, LogLevel.Warning, "The backup has a gap: points after {Last} and before revision {Revision} cannot be restored. {Reason}")]
     private static partial void LogGap(ILogger logger, string last, long revision, string reason);

@@ -24,7 +24,7 @@ internal abstract class DirectCalls : ICalls
 
     protected TimeSpan CallTimeout { get; }
 
-    public async Task<TResponse> Ask<TRequest, TResponse>(
+    public async Task<TResponse> Invoke<TRequest, TResponse>(
         UnaryMethod<TRequest, TResponse> method, TRequest request, CancellationToken cancellationToken, TimeSpan? atMost = null)
         where TRequest : IMessage
         where TResponse : class, IMessage<TResponse>
@@ -46,7 +46,7 @@ internal abstract class DirectCalls : ICalls
             catch (RpcException exception)
             {
                 cancellationToken.ThrowIfCancellationRequested();
-                mayBeApplied |= Failures.LeavesOpen(exception);
+                mayBeApplied |= Failures.IsOutcomeUnknown(exception);
                 if (IsRetryable(method.Kind, exception, attempt) && _time.GetElapsedTime(start) + delay < timeout)
                 {
                     await Task.Delay(delay, _time, cancellationToken).ConfigureAwait(false);

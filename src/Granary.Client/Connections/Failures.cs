@@ -36,7 +36,7 @@ internal static class Failures
         || HandshakeFailure(exception) is { InnerException: TimeoutException };
 
     /// <summary>Whether a request that was sent may have been applied despite the error.</summary>
-    public static bool LeavesOpen(RpcException exception) =>
+    public static bool IsOutcomeUnknown(RpcException exception) =>
         IsUnavailable(exception) || exception.StatusCode is StatusCode.DeadlineExceeded or StatusCode.Cancelled or StatusCode.Unknown or StatusCode.Internal;
 
     /// <summary>Converts an error into the exception that the caller sees.</summary>

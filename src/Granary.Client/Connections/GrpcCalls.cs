@@ -36,7 +36,7 @@ internal sealed class GrpcCalls : ICalls
 
     public bool HasTokenSource { get; }
 
-    public async Task<TResponse> Ask<TRequest, TResponse>(
+    public async Task<TResponse> Invoke<TRequest, TResponse>(
         UnaryMethod<TRequest, TResponse> method, TRequest request, CancellationToken cancellationToken, TimeSpan? atMost = null)
         where TRequest : IMessage
         where TResponse : class, IMessage<TResponse>
@@ -83,7 +83,7 @@ internal sealed class GrpcCalls : ICalls
                 }
 
                 var isSent = headers is not null && !Failures.IsCertainlyNotSent(exception);
-                mayBeApplied |= isSent && Failures.LeavesOpen(exception);
+                mayBeApplied |= isSent && Failures.IsOutcomeUnknown(exception);
                 if (Failures.IsUnavailable(exception) || exception.StatusCode == StatusCode.DeadlineExceeded)
                 {
                     // If the token request failed, its endpoint has already been marked as failed.

@@ -15,7 +15,7 @@ internal interface ICalls : IDisposable
     /// <param name="request">The request.</param>
     /// <param name="cancellationToken">A token that cancels the request.</param>
     /// <param name="atMost">A timeout for this call, used if it is shorter than the client's call timeout.</param>
-    Task<TResponse> Ask<TRequest, TResponse>(
+    Task<TResponse> Invoke<TRequest, TResponse>(
         UnaryMethod<TRequest, TResponse> method, TRequest request, CancellationToken cancellationToken, TimeSpan? atMost = null)
         where TRequest : IMessage
         where TResponse : class, IMessage<TResponse>;

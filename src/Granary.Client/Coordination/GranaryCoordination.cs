@@ -87,7 +87,7 @@ public static class GranaryCoordination
         while (true)
         {
             var options = new WatchOptions { StartRevision = revision + 1 };
-            await using var updates = client.WatchAsync(Contest.All(election), options, cancellationToken).GetAsyncEnumerator(cancellationToken);
+            await using var updates = client.WatchAsync(Contender.All(election), options, cancellationToken).GetAsyncEnumerator(cancellationToken);
             var hasNext = true;
             while (hasNext)
             {
@@ -117,20 +117,20 @@ public static class GranaryCoordination
         var lease = await client.GrantLeaseAsync(timeToLive ?? DefaultTimeToLive, cancellationToken).ConfigureAwait(false);
         try
         {
-            var contest = new Contest(client, name, lease);
+            var contender = new Contender(client, name, lease);
             using var either = CancellationTokenSource.CreateLinkedTokenSource(lease.Lost, cancellationToken);
-            var isFirst = await contest.Enter(value, either.Token).ConfigureAwait(false);
+            var isFirst = await contender.Enter(value, either.Token).ConfigureAwait(false);
             if (!isFirst && waits)
             {
-                await contest.WaitUntilFirst(either.Token).ConfigureAwait(false);
+                await contender.WaitUntilFirst(either.Token).ConfigureAwait(false);
                 isFirst = true;
             }
 
             lease.ThrowIfLost();
             if (isFirst)
             {
-                lease.LoseWhen(contest.WaitUntilDeleted);
-                return held(client, lease, contest.Key, contest.Revision);
+                lease.LoseWhen(contender.WaitUntilDeleted);
+                return held(client, lease, contender.Key, contender.Revision);
             }
         }
         catch (Exception exception)
@@ -157,7 +157,7 @@ public static class GranaryCoordination
     {
         ArgumentNullException.ThrowIfNull(client);
         var oldest = new RangeOptions { Limit = 1, SortBy = SortTarget.CreateRevision };
-        var found = await client.RangeAsync(Contest.All(election), oldest, cancellationToken).ConfigureAwait(false);
+        var found = await client.RangeAsync(Contender.All(election), oldest, cancellationToken).ConfigureAwait(false);
         return (found.KeyValues is [var leader] ? leader : null, found.Revision);
     }
 }

@@ -77,7 +77,7 @@ public sealed class GranaryLease : IAsyncDisposable
             using var timeout = new CancellationTokenSource(Min(TimeToLive, MaxRevokeWait), _time);
             try
             {
-                await _calls.Ask(UnaryMethods.LeaseRevoke, new LeaseRevokeRequest { ID = Id }, timeout.Token).ConfigureAwait(false);
+                await _calls.Invoke(UnaryMethods.LeaseRevoke, new LeaseRevokeRequest { ID = Id }, timeout.Token).ConfigureAwait(false);
             }
             catch (Exception exception) when (exception is GranaryException or OperationCanceledException or ObjectDisposedException)
             {
@@ -132,7 +132,7 @@ public sealed class GranaryLease : IAsyncDisposable
             var sentAt = _time.GetTimestamp();
             try
             {
-                var renewed = await _calls.Ask(UnaryMethods.LeaseKeepAlive, new LeaseKeepAliveRequest { ID = Id }, _disposing.Token, remaining).ConfigureAwait(false);
+                var renewed = await _calls.Invoke(UnaryMethods.LeaseKeepAlive, new LeaseKeepAliveRequest { ID = Id }, _disposing.Token, remaining).ConfigureAwait(false);
                 Volatile.Write(ref _renewedAt, sentAt);
                 _isExpired = renewed.TTL <= 0;
                 return !_isExpired;

@@ -65,7 +65,7 @@ internal sealed class DiskReplica(ServerOptions options, DataDirectory directory
 
     public Replica OpenReplica(IMeterFactory meters, CancellationToken cancellationToken)
     {
-        var lagging = new LaggingStore(_store!, _storeOptions!.TableBytes);
+        var lagging = new WriteBufferStore(_store!, _storeOptions!.TableBytes);
         try
         {
             space.Add(lagging, () => _store!.BorrowedBytes);

@@ -85,7 +85,7 @@ internal sealed partial class DiskSpace(string directory, TimeProvider time, ILo
 
     private void LogChange(DiskCapacity space)
     {
-        if (space.Shortage() is { } shortage)
+        if (space.NoSpaceReason() is { } shortage)
         {
             Log.Short(logger, directory, shortage);
         }

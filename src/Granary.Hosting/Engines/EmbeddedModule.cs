@@ -20,8 +20,8 @@ internal sealed class EmbeddedModule(ServerContext server, PeerNetwork network) 
         var (replica, records) = await EmbeddedLog.Replay(Server, resources, disk, cancellationToken);
         var logOptions = LogOptions with { Capacity = disk.Capacity, ClusterVersion = () => EmbeddedLog.VersionOf(Options, replica) };
         var commits = resources.Add(CommitLog.Open(records, replica, logOptions, Loggers.CreateLogger<CommitLog>()));
-        var log = new SoleLog(commits);
-        var leadership = resources.Add(new SoleLeadership(replica, log));
+        var log = new StandaloneLog(commits);
+        var leadership = resources.Add(new StandaloneLeadership(replica, log));
         Storage = new EmbeddedStorage(disk, log, leadership);
         return new ServerStorage(replica, log, leadership, disk.TemporarySpace, directory.Path) { StoreFailed = disk.Failed };
     }

@@ -16,7 +16,7 @@ internal sealed class MemoryModule(ServerContext server, PeerNetwork network) : 
     {
         var replica = resources.Add(new Replica(new MemoryStore(), meters: Server.Diagnostics.Meters));
         var log = resources.Add(CommitLog.Open(new MemoryRecordLog(), replica, LogOptions, Loggers.CreateLogger<CommitLog>()));
-        var leadership = resources.Add(new SoleLeadership(replica, log));
+        var leadership = resources.Add(new StandaloneLeadership(replica, log));
         return Task.FromResult(new ServerStorage(replica, log, leadership, new TemporarySpace(Path.GetTempPath()), "memory"));
     }
 }

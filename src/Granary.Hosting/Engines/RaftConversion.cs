@@ -27,7 +27,7 @@ internal static class RaftConversion
         // A server without an ID was killed during its first start, before it had written anything.
         if (replica.State.ClusterId != 0)
         {
-            await Founding.Grow(RaftEngineSettings.Of(options, disk.Directory.Raft, tls: null), replica.State, siloClusterId);
+            await Bootstrap.Grow(RaftEngineSettings.Of(options, disk.Directory.Raft, tls: null), replica.State, siloClusterId);
         }
     }
 

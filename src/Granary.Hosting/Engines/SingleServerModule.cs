@@ -7,7 +7,7 @@ namespace Granary.Hosting.Engines;
 /// <summary>What the engines without other members share.</summary>
 internal abstract class SingleServerModule(ServerContext server, PeerNetwork network) : EngineModule(server, network)
 {
-    public override void AddStoreServices(IServiceCollection services) => services.AddSingleton<IMembers, SoleMember>();
+    public override void AddStoreServices(IServiceCollection services) => services.AddSingleton<IMembers, StandaloneMember>();
 
     public override Task AddSiloMembership(IServiceCollection services, CancellationToken cancellationToken)
     {

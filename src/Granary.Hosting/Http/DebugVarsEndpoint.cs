@@ -82,7 +82,7 @@ internal static class DebugVarsEndpoint
         json.WriteString("vote", led);
         json.WriteNumber("commit", state.AppliedIndex);
         json.WriteString("lead", led);
-        json.WriteString("raftState", leader.IsOwn ? "StateLeader" : "StateFollower");
+        json.WriteString("raftState", leader.IsLocal ? "StateLeader" : "StateFollower");
         json.WriteNumber("applied", state.AppliedIndex);
         json.WriteStartObject("progress");
         json.WriteStartObject(member);

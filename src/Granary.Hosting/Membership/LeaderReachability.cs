@@ -19,7 +19,7 @@ internal sealed partial class LeaderReachability(
     {
         var retries = new RetryLog("the leader", logger);
         while (roles.Log.Failure is null
-            && roles.Leadership.Leader is { IsOwn: false } leader
+            && roles.Leadership.Leader is { IsLocal: false } leader
             && !await replicas.Responds(leader.Silo, Interval, cancellationToken))
         {
             retries.Failed("it does not respond at its peer URL: check the firewall, --initial-advertise-peer-urls and peer TLS");
@@ -36,7 +36,7 @@ internal sealed partial class LeaderReachability(
         {
             try
             {
-                var cutOff = roles.Leadership.Leader.IsOwn ? await FindCutOffMajority(stoppingToken) : [];
+                var cutOff = roles.Leadership.Leader.IsLocal ? await FindCutOffMajority(stoppingToken) : [];
                 failures = cutOff.Count == 0 ? 0 : failures + 1;
                 if (failures >= MaxFailedChecks)
                 {

@@ -93,7 +93,7 @@ internal sealed class ServerInstruments
         Gauge("etcd_server_quota_backend_bytes", "The storage quota, in bytes.", () => quota.ReportedBytes);
         Gauge("etcd_server_snapshot_apply_in_progress_total", "Snapshots from other members being applied. Always 0.", static () => 0);
         Gauge("granary.log.writable", "1 if the log accepts writes; 0 if it has failed, is unreachable or is short of disk space.",
-            () => leadership.IsLeaderAlive && log.Shortage is null ? 1 : 0);
+            () => leadership.IsLeaderAlive && log.NoSpaceReason is null ? 1 : 0);
         Gauge("granary.alarms", "Active alarms.", () => _replica.State.Alarms.Count);
 
         _meter.CreateObservableGauge("etcd_debugging_server_alarms", Alarms, description: "1 for each active alarm of each member.");

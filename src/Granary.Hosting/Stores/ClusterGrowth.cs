@@ -88,7 +88,7 @@ internal sealed partial class ClusterGrowth(
             GatewayPort.Of(options, peer);
             PeerEndpoint.MustBeFree(options);
             SiloTls.Load(options.ListenPeerUrls[0], options, NullLoggerFactory.Instance);
-            var logError = storage.Log.Failure ?? storage.Log.Shortage;
+            var logError = storage.Log.Failure ?? storage.Log.NoSpaceReason;
             if (logError is not null)
             {
                 throw new SettingsException(logError);

@@ -21,16 +21,16 @@ public sealed class BatchEvaluation
     private List<LoggedOrigin>? _origins;
 
     /// <param name="committed">The state before the batch.</param>
-    /// <param name="evaluatesLarge">
+    /// <param name="evaluatesBulk">
     /// If false, a large deletion or revocation outside a txn throws <see cref="BulkDeletionException"/>.
     /// </param>
     /// <param name="listedDeletions">A deletion of more keys than this is large, and is recorded as one bulk deletion.</param>
     /// <param name="listedBytes">A deletion whose key-values exceed this many bytes is also large.</param>
-    public BatchEvaluation(IKeyspaceView committed, bool evaluatesLarge = true, int listedDeletions = 2048, long listedBytes = 4 << 20)
+    public BatchEvaluation(IKeyspaceView committed, bool evaluatesBulk = true, int listedDeletions = 2048, long listedBytes = 4 << 20)
     {
         _batch = new BatchState(committed);
         _puts = new PutEvaluation(_batch);
-        _deletions = new DeletionEvaluation(_batch, evaluatesLarge, listedDeletions, listedBytes);
+        _deletions = new DeletionEvaluation(_batch, evaluatesBulk, listedDeletions, listedBytes);
         _txns = new TxnEvaluation(_batch, _puts, _deletions);
     }
 
@@ -66,7 +66,7 @@ public sealed class BatchEvaluation
     public IReadOnlyList<LoggedOrigin>? Origins => _origins;
 
     /// <summary>The batch's read set and write set of leases.</summary>
-    public LeaseFacts Leases => _batch.Leases;
+    public LeaseReadWriteSet Leases => _batch.Leases;
 
     /// <inheritdoc cref="BatchState.Quotas"/>
     public QuotaLedger? Quotas => _batch.Quotas;
@@ -78,7 +78,7 @@ public sealed class BatchEvaluation
     /// <exception cref="EtcdException">The request is rejected.</exception>
     public IMessage Write(IMessage request, Caller caller, CancellationToken cancellationToken)
     {
-        if ((AlarmRules.Check(request, _batch.View) ?? RequestAccess.Check(_batch.View, caller, request, Leases.NoteRead)) is { } error)
+        if ((AlarmRules.Check(request, _batch.View) ?? RequestAccess.Check(_batch.View, caller, request, Leases.AddKeysRead)) is { } error)
         {
             throw new EtcdException(error);
         }
@@ -129,8 +129,8 @@ public sealed class BatchEvaluation
                     throw new EtcdException(EtcdError.LeaseNotFound);
                 }
 
-                self._batch.Leases.NoteRead(request.ID);
-                self._batch.Leases.NoteTouched(request.ID);
+                self._batch.Leases.AddKeysRead(request.ID);
+                self._batch.Leases.AddKeysWritten(request.ID);
                 self._deletions.DeleteAttached(request.ID, token);
                 self._batch.View.SetLease(request.ID, exists: false);
                 self._leaseChanges.Add(new LeaseChange(request.ID, 0));

@@ -33,7 +33,7 @@ internal sealed class BatchState(IKeyspaceView committed)
     /// <summary>Whether an outcome depends on the number of one of this batch's own revisions.</summary>
     public bool ReliesOnFirstRevision { get; set; }
 
-    public LeaseFacts Leases { get; } = new();
+    public LeaseReadWriteSet Leases { get; } = new();
 
     /// <summary>What the batch adds to the quotas; null if there are none.</summary>
     public QuotaLedger? Quotas { get; } = committed.Limits.Quotas.Count > 0 ? new QuotaLedger(committed) : null;
@@ -49,7 +49,7 @@ internal sealed class BatchState(IKeyspaceView committed)
 
     public bool HasLease(long id)
     {
-        Leases.NoteLooked(id);
+        Leases.AddRead(id);
         return View.HasLease(id);
     }
 
@@ -70,15 +70,15 @@ internal sealed class BatchState(IKeyspaceView committed)
             CreateRevision = previous?.CreateRevision ?? revision,
             Version = (previous?.Version ?? 0) + 1,
         };
-        Leases.NoteTouched(keyValue.Lease);
-        Leases.NoteTouched(previous?.Lease ?? 0);
+        Leases.AddKeysWritten(keyValue.Lease);
+        Leases.AddKeysWritten(previous?.Lease ?? 0);
         Change(new Effect(false, keyValue, previous?.ModRevision ?? 0, previous), keyValue);
     }
 
     /// <param name="keyValue">The key's current version.</param>
     public void Delete(KeyValue keyValue)
     {
-        Leases.NoteTouched(keyValue.Lease);
+        Leases.AddKeysWritten(keyValue.Lease);
         Change(new Effect(true, new KeyValue { Key = keyValue.Key, ModRevision = OwnRevision }, keyValue.ModRevision, keyValue), null);
     }
 
@@ -122,7 +122,7 @@ internal sealed class BatchState(IKeyspaceView committed)
     {
         _effects.Add(effect);
         SupersededBytes += effect.Previous?.Value.Length ?? 0;
-        View.Set(effect.Pair.Key, keyValue);
-        View.Revision = effect.Pair.ModRevision;
+        View.Set(effect.KeyValue.Key, keyValue);
+        View.Revision = effect.KeyValue.ModRevision;
     }
 }

@@ -226,7 +226,7 @@ internal sealed class BatchView(IKeyspaceView committed) : IKeyspaceView
                         return move;
                     }
 
-                    _committed = move == CursorMove.Pair ? committed.Read(withValue: false) : null;
+                    _committed = move == CursorMove.KeyValue ? committed.Read(withValue: false) : null;
                     if (_committed is not null && view.IsDeleted(_committed.Key, _committed.Lease) && !view._changed.ContainsKey(_committed.Key))
                     {
                         continue;
@@ -241,7 +241,7 @@ internal sealed class BatchView(IKeyspaceView committed) : IKeyspaceView
                 {
                     _current = null;
                     _committedIsNext = _committed is not null;
-                    return _committedIsNext ? CursorMove.Pair : CursorMove.End;
+                    return _committedIsNext ? CursorMove.KeyValue : CursorMove.End;
                 }
 
                 var order = _committed is null ? 1 : KeyRange.Compare(_committed.Key, changed[next].Key);
@@ -249,7 +249,7 @@ internal sealed class BatchView(IKeyspaceView committed) : IKeyspaceView
                 {
                     _current = null;
                     _committedIsNext = true;
-                    return CursorMove.Pair;
+                    return CursorMove.KeyValue;
                 }
 
                 _position = next;
@@ -261,7 +261,7 @@ internal sealed class BatchView(IKeyspaceView committed) : IKeyspaceView
                 if (changed[next].Value is { } keyValue)
                 {
                     _current = keyValue;
-                    return CursorMove.Pair;
+                    return CursorMove.KeyValue;
                 }
             }
         }

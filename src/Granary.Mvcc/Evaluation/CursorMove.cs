@@ -4,7 +4,7 @@ namespace Granary.Mvcc.Evaluation;
 public enum CursorMove
 {
     /// <summary>The cursor is on the next key-value.</summary>
-    Pair,
+    KeyValue,
 
     /// <summary>The cursor is past the last key-value.</summary>
     End,

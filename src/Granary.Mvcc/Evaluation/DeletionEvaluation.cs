@@ -5,10 +5,10 @@ namespace Granary.Mvcc.Evaluation;
 
 /// <summary>Evaluates which keys a deletion or a lease revocation deletes. A large deletion is recorded as one bulk deletion.</summary>
 /// <param name="batch">The state of the batch.</param>
-/// <param name="evaluatesLarge">If false, a large deletion outside a txn throws <see cref="BulkDeletionException"/>.</param>
+/// <param name="evaluatesBulk">If false, a large deletion outside a txn throws <see cref="BulkDeletionException"/>.</param>
 /// <param name="listedDeletions">A deletion of more keys is large.</param>
 /// <param name="listedBytes">A deletion whose key-values exceed this many bytes is also large.</param>
-internal sealed class DeletionEvaluation(BatchState batch, bool evaluatesLarge, int listedDeletions, long listedBytes)
+internal sealed class DeletionEvaluation(BatchState batch, bool evaluatesBulk, int listedDeletions, long listedBytes)
 {
     // A deletion also counts as large once it has scanned this multiple of the key limit in stored entries, live or not.
     private const int EntriesPerListed = 4;
@@ -35,9 +35,9 @@ internal sealed class DeletionEvaluation(BatchState batch, bool evaluatesLarge, 
             {
                 var budget = (int)Math.Min(int.MaxValue, EntriesPerListed * (listedDeletions + 1L));
                 CursorMove move;
-                while ((move = cursor.MoveNext(ref budget)) == CursorMove.Pair)
+                while ((move = cursor.MoveNext(ref budget)) == CursorMove.KeyValue)
                 {
-                    batch.Leases.NoteTouched(cursor.Lease);
+                    batch.Leases.AddKeysWritten(cursor.Lease);
                     count++;
                     if (isLarge && !request.PrevKv)
                     {
@@ -67,7 +67,7 @@ internal sealed class DeletionEvaluation(BatchState batch, bool evaluatesLarge, 
                 cancellationToken.ThrowIfCancellationRequested();
                 if (!isTxn)
                 {
-                    RequireMayEvaluateLarge();
+                    RequireMayEvaluateBulk();
                 }
             }
         }
@@ -94,7 +94,7 @@ internal sealed class DeletionEvaluation(BatchState batch, bool evaluatesLarge, 
             isLarge = true;
             if (!isTxn)
             {
-                RequireMayEvaluateLarge();
+                RequireMayEvaluateBulk();
             }
 
             if (!request.PrevKv)
@@ -113,7 +113,7 @@ internal sealed class DeletionEvaluation(BatchState batch, bool evaluatesLarge, 
             return;
         }
 
-        RequireMayEvaluateLarge();
+        RequireMayEvaluateBulk();
         var attached = batch.View.CountAttached(lease, cancellationToken);
         if (attached.Count > 0)
         {
@@ -152,9 +152,9 @@ internal sealed class DeletionEvaluation(BatchState batch, bool evaluatesLarge, 
         return keyValues;
     }
 
-    private void RequireMayEvaluateLarge()
+    private void RequireMayEvaluateBulk()
     {
-        if (!evaluatesLarge)
+        if (!evaluatesBulk)
         {
             throw new BulkDeletionException();
         }

@@ -15,7 +15,7 @@ public static class KeyValueCursors
             var move = cursor.MoveNext(ref budget);
             if (move != CursorMove.Paused)
             {
-                return move == CursorMove.Pair;
+                return move == CursorMove.KeyValue;
             }
 
             cancellationToken.ThrowIfCancellationRequested();

@@ -30,8 +30,8 @@ public sealed class QuotaLedger(IKeyspaceView view)
         {
             if (effect.Bulk is null)
             {
-                var change = DataSize.OfChange(SizeOf(effect.Previous), effect.IsDelete ? 0 : SizeOf(effect.Pair));
-                for (var quota = _limits.QuotaOf(effect.Pair.Key.Span); quota >= 0; quota = _limits.ParentOf(quota))
+                var change = DataSize.OfChange(SizeOf(effect.Previous), effect.IsDelete ? 0 : SizeOf(effect.KeyValue));
+                for (var quota = _limits.QuotaOf(effect.KeyValue.Key.Span); quota >= 0; quota = _limits.ParentOf(quota))
                 {
                     CollectionsMarshal.GetValueRefOrAddDefault(_request, quota, out _) += change;
                 }

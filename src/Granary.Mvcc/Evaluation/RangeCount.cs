@@ -94,7 +94,7 @@ public sealed class RangeCount : IDisposable
     private bool Walk(IKeyValueCursor cursor, ref int maxEntries)
     {
         CursorMove move;
-        while ((move = cursor.MoveNext(ref maxEntries)) == CursorMove.Pair)
+        while ((move = cursor.MoveNext(ref maxEntries)) == CursorMove.KeyValue)
         {
             if (_keysInPart == KeysPerPart)
             {

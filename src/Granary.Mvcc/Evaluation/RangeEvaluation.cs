@@ -148,7 +148,7 @@ public sealed class RangeEvaluation : IDisposable
         _cursor ??= _view.Scan(keys, _revision);
         CursorMove move;
         var enough = Bytes + BytesPerStep;
-        while ((move = _cursor.MoveNext(ref maxEntries)) == CursorMove.Pair)
+        while ((move = _cursor.MoveNext(ref maxEntries)) == CursorMove.KeyValue)
         {
             if (_count++ < _fetchLimit)
             {

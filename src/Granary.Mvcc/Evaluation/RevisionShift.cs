@@ -25,11 +25,11 @@ internal sealed class RevisionShift(long committed, long distance)
         // A deletion's key-value is never shared.
         if (effect.IsDelete)
         {
-            effect.Pair.ModRevision += distance;
+            effect.KeyValue.ModRevision += distance;
         }
         else
         {
-            Move(effect.Pair);
+            Move(effect.KeyValue);
         }
     }
 

@@ -26,7 +26,7 @@ internal sealed class TxnEvaluation(BatchState batch, PutEvaluation puts, Deleti
         {
             // The batch's own revisions exceed every committed one, whichever numbers they get.
             var isWithCommitted = Math.Max(compare.ModRevision, compare.CreateRevision) <= batch.View.Committed.Revision;
-            if (!CompareEvaluation.Holds(compare, batch.View, isWithCommitted ? null : NoteRevisionRead, cancellationToken))
+            if (!CompareEvaluation.Holds(compare, batch.View, isWithCommitted ? null : RecordRevisionRead, cancellationToken))
             {
                 succeeded = false;
                 break;
@@ -45,7 +45,7 @@ internal sealed class TxnEvaluation(BatchState batch, PutEvaluation puts, Deleti
         return path;
     }
 
-    private void NoteRevisionRead(KeyValue keyValue)
+    private void RecordRevisionRead(KeyValue keyValue)
     {
         if (keyValue.ModRevision > batch.View.Committed.Revision)
         {

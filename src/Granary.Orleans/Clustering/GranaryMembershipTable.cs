@@ -97,7 +97,7 @@ internal sealed class GranaryMembershipTable(IGranaryClient client, IOptions<Clu
     private MembershipTableData Table(IEnumerable<KeyValue> pairs)
     {
         var version = new TableVersion(0, "0");
-        List<(SiloAddress Silo, KeyValue Pair)> rows = [];
+        List<(SiloAddress Silo, KeyValue KeyValue)> rows = [];
         Dictionary<SiloAddress, DateTime> alive = [];
         foreach (var pair in pairs)
         {
@@ -116,7 +116,7 @@ internal sealed class GranaryMembershipTable(IGranaryClient client, IOptions<Clu
         }
 
         var members = rows
-            .Select(row => Tuple.Create(MembershipRow.Decode(row.Silo, row.Pair.Value, alive.TryGetValue(row.Silo, out var at) ? at : null), ETags.Of(row.Pair.ModRevision)))
+            .Select(row => Tuple.Create(MembershipRow.Decode(row.Silo, row.KeyValue.Value, alive.TryGetValue(row.Silo, out var at) ? at : null), ETags.Of(row.KeyValue.ModRevision)))
             .ToList();
         return new MembershipTableData(members, version);
     }

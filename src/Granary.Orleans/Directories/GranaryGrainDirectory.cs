@@ -34,7 +34,7 @@ internal sealed partial class GranaryGrainDirectory(
     /// <summary>Registers a grain's address, unless another is registered. The given previous address is replaced.</summary>
     /// <returns>The address that is now registered.</returns>
     public Task<GrainAddress?> Register(GrainAddress address, GrainAddress? previousAddress, CancellationToken cancellationToken) =>
-        UntilAnswered(() => RegisterOnce(address, previousAddress, cancellationToken), cancellationToken);
+        RetryUntilResponse(() => RegisterOnce(address, previousAddress, cancellationToken), cancellationToken);
 
     public Task Unregister(GrainAddress address) => Unregister(address, CancellationToken.None);
 
@@ -55,7 +55,7 @@ internal sealed partial class GranaryGrainDirectory(
         {
             try
             {
-                await UntilAnswered(
+                await RetryUntilResponse(
                     async () =>
                     {
                         await Unregister(silo, cancellationToken);
@@ -111,7 +111,7 @@ internal sealed partial class GranaryGrainDirectory(
         });
     }
 
-    private Task<bool> Remove(GrainId grain, Predicate<GrainAddress> isMeant, CancellationToken cancellationToken) => UntilAnswered(
+    private Task<bool> Remove(GrainId grain, Predicate<GrainAddress> isMeant, CancellationToken cancellationToken) => RetryUntilResponse(
         async () =>
         {
             var key = Key(grain);
@@ -131,7 +131,7 @@ internal sealed partial class GranaryGrainDirectory(
         },
         cancellationToken);
 
-    private static async Task<T> UntilAnswered<T>(Func<Task<T>> change, CancellationToken cancellationToken)
+    private static async Task<T> RetryUntilResponse<T>(Func<Task<T>> change, CancellationToken cancellationToken)
     {
         for (var attempt = 1; ; attempt++)
         {

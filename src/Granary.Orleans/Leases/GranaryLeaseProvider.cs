@@ -25,7 +25,7 @@ internal sealed class GranaryLeaseProvider(IGranaryClient client, IOptions<Clust
         Task.WhenAll(acquiredLeases.Select(lease => Renew(Key(category, lease.ResourceKey), lease)));
 
     public Task Release(string category, AcquiredLease[] acquiredLeases) =>
-        Task.WhenAll(acquiredLeases.Select(lease => GiveBack(Id(lease))));
+        Task.WhenAll(acquiredLeases.Select(lease => Release(Id(lease))));
 
     private async Task<AcquireLeaseResult> Acquire(string key, LeaseRequest request)
     {
@@ -57,11 +57,11 @@ internal sealed class GranaryLeaseProvider(IGranaryClient client, IOptions<Clust
         catch (GranaryException exception)
         {
             // The transaction may have succeeded anyway. Revoke the lease, so that other silos need not wait for it to expire.
-            await GiveBack(id);
+            await Release(id);
             return Failed(request.ResourceKey, ResponseCode.TransientFailure, exception);
         }
 
-        await GiveBack(id);
+        await Release(id);
         return Failed(request.ResourceKey, ResponseCode.LeaseNotAvailable);
     }
 
@@ -83,7 +83,7 @@ internal sealed class GranaryLeaseProvider(IGranaryClient client, IOptions<Clust
         }
     }
 
-    private async Task GiveBack(long id)
+    private async Task Release(long id)
     {
         try
         {

@@ -27,11 +27,11 @@ internal sealed class GranaryReminderTable(IGranaryClient client, IOptions<Clust
     {
         if (begin < end)
         {
-            return new ReminderTableData(await Read(KeyRange.Between(Behind(begin), Behind(end)), cancellationToken));
+            return new ReminderTableData(await Read(KeyRange.Between(After(begin), After(end)), cancellationToken));
         }
 
-        var highest = begin == uint.MaxValue ? [] : await Read(KeyRange.Between(Behind(begin), Behind(uint.MaxValue)), cancellationToken);
-        return new ReminderTableData(highest.Concat(await Read(KeyRange.Between(_prefix, Behind(end)), cancellationToken)));
+        var highest = begin == uint.MaxValue ? [] : await Read(KeyRange.Between(After(begin), After(uint.MaxValue)), cancellationToken);
+        return new ReminderTableData(highest.Concat(await Read(KeyRange.Between(_prefix, After(end)), cancellationToken)));
     }
 
     public Task<ReminderEntry?> ReadRow(GrainId grainId, string reminderName) => ReadRow(grainId, reminderName, CancellationToken.None);
@@ -111,7 +111,7 @@ internal sealed class GranaryReminderTable(IGranaryClient client, IOptions<Clust
     private string Prefix(GrainId grain) => $"{_prefix}{Hash(grain.GetUniformHashCode())}/{Uri.EscapeDataString(grain.ToString())}/";
 
     // Sorts after all keys with this hash: they continue with '/', and '0' is the next character.
-    private string Behind(uint hash) => $"{_prefix}{Hash(hash)}0";
+    private string After(uint hash) => $"{_prefix}{Hash(hash)}0";
 
     private static string Hash(uint hash) => hash.ToString("x8", CultureInfo.InvariantCulture);
 

@@ -57,9 +57,9 @@ internal sealed class GranaryGrainStorage(
     {
         var keys = Keys(stateName, grainId);
         var value = options.GrainStorageSerializer.Serialize(grainState.State).ToMemory();
-        var written = value.Length <= options.PieceBytes
+        var written = value.Length <= options.ChunkBytes
             ? await Replace(keys, grainState.ETag, [Op.Put(keys.State, value)], isInPieces: false, cancellationToken)
-            : await WriteInPieces(keys, grainState.ETag, value, cancellationToken);
+            : await WriteChunked(keys, grainState.ETag, value, cancellationToken);
         (grainState.ETag, grainState.RecordExists) = (ETags.Of(written), true);
     }
 
@@ -72,13 +72,13 @@ internal sealed class GranaryGrainStorage(
         (grainState.State, grainState.ETag, grainState.RecordExists) = (activators.GetActivator<T>().Create(), null, false);
     }
 
-    private async Task<long> WriteInPieces((string State, string Pieces) keys, string? etag, ReadOnlyMemory<byte> value, CancellationToken cancellationToken)
+    private async Task<long> WriteChunked((string State, string Pieces) keys, string? etag, ReadOnlyMemory<byte> value, CancellationToken cancellationToken)
     {
-        var count = (value.Length + options.PieceBytes - 1) / options.PieceBytes;
+        var count = (value.Length + options.ChunkBytes - 1) / options.ChunkBytes;
         if (count > MaxPieces)
         {
             throw new ArgumentException(
-                $"The state of {keys.State} has {value.Length} bytes, which exceeds the limit of {MaxPieces} chunks of {nameof(GranaryGrainStorageOptions.PieceBytes)} ({options.PieceBytes}) bytes each.");
+                $"The state of {keys.State} has {value.Length} bytes, which exceeds the limit of {MaxPieces} chunks of {nameof(GranaryGrainStorageOptions.ChunkBytes)} ({options.ChunkBytes}) bytes each.");
         }
 
         var pieces = new Pieces(Guid.NewGuid(), value.Length);
@@ -87,7 +87,7 @@ internal sealed class GranaryGrainStorage(
         for (var i = 0; i < count; i++)
         {
             var key = string.Create(CultureInfo.InvariantCulture, $"{Prefix(pieces)}{i:000}");
-            var piece = value.Slice(i * options.PieceBytes, Math.Min(options.PieceBytes, value.Length - (i * options.PieceBytes)));
+            var piece = value.Slice(i * options.ChunkBytes, Math.Min(options.ChunkBytes, value.Length - (i * options.ChunkBytes)));
             await client.PutAsync(key, piece, new PutOptions { LeaseId = lease.Id }, cancellationToken);
 
             // Keeps the chunk's value and detaches it from the lease.

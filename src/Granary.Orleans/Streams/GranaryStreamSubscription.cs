@@ -28,8 +28,8 @@ internal sealed partial class GranaryStreamSubscription : IDisposable
     private readonly TimeSpan _quiet;
 
     // The delivery that the timer's next callback makes. It stays set until it succeeds.
-    private Func<Task>? _tell;
-    private TaskCompletionSource _told = new();
+    private Func<Task>? _deliver;
+    private TaskCompletionSource _delivered = new();
     private TimeSpan _pause = Backoff.First;
 
     public GranaryStreamSubscription(
@@ -67,14 +67,14 @@ internal sealed partial class GranaryStreamSubscription : IDisposable
             {
                 await foreach (var update in watch(_ending.Token))
                 {
-                    await TellInTurn(() => _onNext(update));
+                    await DeliverInTurn(() => _onNext(update));
                 }
             }
             catch (Exception exception) when (exception is not (OperationCanceledException or ObjectDisposedException))
             {
                 if (!_ending.IsCancellationRequested)
                 {
-                    await TellInTurn(() => _onEnd(exception));
+                    await DeliverInTurn(() => _onEnd(exception));
                 }
             }
         }
@@ -84,25 +84,25 @@ internal sealed partial class GranaryStreamSubscription : IDisposable
         }
     }
 
-    private Task TellInTurn(Func<Task> tell)
+    private Task DeliverInTurn(Func<Task> deliver)
     {
         _ending.Token.ThrowIfCancellationRequested();
-        (_tell, _told, _pause) = (tell, new TaskCompletionSource(), Backoff.First);
+        (_deliver, _delivered, _pause) = (deliver, new TaskCompletionSource(), Backoff.First);
         _timer.Change(TimeSpan.Zero, _quiet);
-        return _told.Task.WaitAsync(_ending.Token);
+        return _delivered.Task.WaitAsync(_ending.Token);
     }
 
     private async Task Deliver(CancellationToken cancellationToken)
     {
         // The callback may already have been queued when the subscription was disposed of.
-        if (_ending.IsCancellationRequested || _tell is not { } tell)
+        if (_ending.IsCancellationRequested || _deliver is not { } deliver)
         {
             return;
         }
 
         try
         {
-            await tell();
+            await deliver();
         }
         catch (Exception exception) when (!_ending.IsCancellationRequested)
         {
@@ -112,8 +112,8 @@ internal sealed partial class GranaryStreamSubscription : IDisposable
             return;
         }
 
-        _tell = null;
-        _told.TrySetResult();
+        _deliver = null;
+        _delivered.TrySetResult();
     }
 
     private static partial class Log

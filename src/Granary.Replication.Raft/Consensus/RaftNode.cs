@@ -74,7 +74,7 @@ public sealed class RaftNode : IAsyncDisposable
         // The voters take turns, so that they do not split the vote. An attempt fails if another voter has not noticed yet.
         var voters = _log.Voters.Ids.Where(id => id != leader).Order().ToList();
         var turn = _options.Times.HeartbeatInterval * 0.4;
-        var rank = voters.IndexOf(_options.MemberId) + (_options.IsReluctant ? voters.Count : 0);
+        var rank = voters.IndexOf(_options.MemberId) + (_options.HasLowElectionPriority ? voters.Count : 0);
         await Task.Delay(turn * (Math.Max(rank, 0) + 0.1), cancellationToken);
         var pause = turn * voters.Count;
         var seenTerm = term;
@@ -102,13 +102,13 @@ public sealed class RaftNode : IAsyncDisposable
         {
             // Leadership takes effect with the commit of the term's first entry.
             var commit = _log.NextCommit;
-            if (_cluster.TryGetLeadership(out var number, out var lost))
+            if (_cluster.TryGetLeadership(out var number, out var termEnded))
             {
                 lock (_gate)
                 {
                     if (_term is null || _term.Number < number)
                     {
-                        _term = new RaftTerm(_cluster, _log, _options, number, lost);
+                        _term = new RaftTerm(_cluster, _log, _options, number, termEnded);
                     }
 
                     return _term;

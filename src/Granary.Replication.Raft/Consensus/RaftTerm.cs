@@ -18,30 +18,30 @@ public sealed class RaftTerm
     private readonly LeaderConfirmation _confirmation;
     private readonly ReplicationPipeline _pipeline;
 
-    internal RaftTerm(LibraryCluster cluster, RaftLog log, RaftOptions options, TermNumber number, CancellationToken lost)
+    internal RaftTerm(LibraryCluster cluster, RaftLog log, RaftOptions options, TermNumber number, CancellationToken termEnded)
     {
         _cluster = cluster;
         _log = log;
         _options = options;
         Number = number;
-        Lost = lost;
-        _lease = new LeaderLease(options.Times.ElectionTimeout, options.Clock, lost);
-        _confirmation = new LeaderConfirmation(new QuorumCheck(log, options, number, cluster.NewPingLink).Run, _lease, options.Times, lost);
-        _pipeline = new ReplicationPipeline(cluster, log, options, number, lost);
+        TermEnded = termEnded;
+        _lease = new LeaderLease(options.Times.ElectionTimeout, options.Clock, termEnded);
+        _confirmation = new LeaderConfirmation(new QuorumCheck(log, options, number, cluster.NewPingLink).Run, _lease, options.Times, termEnded);
+        _pipeline = new ReplicationPipeline(cluster, log, options, number, termEnded);
         Ended = Task.Run(RenewLease, CancellationToken.None);
     }
 
     public TermNumber Number { get; }
 
     /// <summary>Canceled when this member learns that it is no longer the leader.</summary>
-    public CancellationToken Lost { get; }
+    public CancellationToken TermEnded { get; }
 
     /// <summary>Whether no other member can be the leader now.</summary>
     public bool HasLease => _lease.Holds;
 
     /// <summary>Whether a majority of the voters have responded within the election timeout.</summary>
     /// <remarks>The lease counts from the start of a round. Slow flushes make it lapse while the leader keeps committing.</remarks>
-    public bool HasQuorum => HasLease || (!Lost.IsCancellationRequested && IsMajorityActive());
+    public bool HasQuorum => HasLease || (!TermEnded.IsCancellationRequested && IsMajorityActive());
 
     /// <summary>The time between calls of <see cref="ProposePipelined"/>; null while the voters are too near for it to pay.</summary>
     public TimeSpan? PipelineInterval => _pipeline.Interval;
@@ -50,7 +50,7 @@ public sealed class RaftTerm
 
     /// <summary>Returns once this member is confirmed to have been the leader at some point after the call started, so that a local read is linearizable.</summary>
     public ValueTask ConfirmLeadership(CancellationToken cancellationToken) =>
-        _log.Safeguards.HasFlag(Safeguards.LeaderLease) || Lost.IsCancellationRequested ? _confirmation.Wait(cancellationToken) : default;
+        _log.Safeguards.HasFlag(Safeguards.LeaderLease) || TermEnded.IsCancellationRequested ? _confirmation.Wait(cancellationToken) : default;
 
     /// <summary>Appends an entry, and returns its index once a majority of the voters have it on disk.</summary>
     /// <exception cref="EtcdException">The entry is too large, or the term is over. If the outcome is unknown, a later leader may still commit the entry.</exception>
@@ -65,7 +65,7 @@ public sealed class RaftTerm
         _pipeline.Propose(payloads, cancellationToken);
 
     /// <summary>The index up to which the log is no longer read for a member. The library's rounds lag behind the pipeline.</summary>
-    internal RaftIndex DispensableFor(ulong member) =>
+    internal RaftIndex TrimmableIndex(ulong member) =>
         PipelineInterval is not null && _cluster.Members.FirstOrDefault(peer => peer.MemberId == member) is { } voter
             ? RaftIndex.Min(MatchOf(member), voter.RoundEnd)
             : MatchOf(member);
@@ -112,14 +112,14 @@ public sealed class RaftTerm
     public async Task Resign(ulong successor)
     {
         await UpdateSuccessor(successor);
-        if (Lost.IsCancellationRequested)
+        if (TermEnded.IsCancellationRequested)
         {
             return;
         }
 
         _cluster.DeferToSuccessor(Number);
         await _cluster.Resign();
-        if (Lost.IsCancellationRequested)
+        if (TermEnded.IsCancellationRequested)
         {
             // The successor is last, because it needs the votes that the others' promises withhold.
             await Task.WhenAll(_log.Voters.Ids.Where(id => id != _options.MemberId && id != successor && IsActive(id)).Select(Notify));
@@ -138,7 +138,7 @@ public sealed class RaftTerm
 
     private async Task UpdateSuccessor(ulong successor)
     {
-        using var deadline = CancellationTokenSource.CreateLinkedTokenSource(Lost);
+        using var deadline = CancellationTokenSource.CreateLinkedTokenSource(TermEnded);
         deadline.CancelAfter(_options.Times.ElectionTimeout);
         try
         {
@@ -156,8 +156,8 @@ public sealed class RaftTerm
 
     private async Task ChangeVoters(Func<CancellationToken, Task> change, CancellationToken cancellationToken)
     {
-        EtcdException.ThrowIf(Lost.IsCancellationRequested ? EtcdError.LeaderChanged : null);
-        using var either = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, Lost);
+        EtcdException.ThrowIf(TermEnded.IsCancellationRequested ? EtcdError.LeaderChanged : null);
+        using var either = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, TermEnded);
         try
         {
             await _cluster.WithSettledVoters(change, either.Token);
@@ -178,12 +178,12 @@ public sealed class RaftTerm
             {
                 var sentAt = _options.Clock.GetTimestamp();
                 var voters = _log.Voters;
-                await _cluster.ForceReplicationAsync(Lost);
-                Lost.ThrowIfCancellationRequested();
+                await _cluster.ForceReplicationAsync(TermEnded);
+                TermEnded.ThrowIfCancellationRequested();
                 _lease.Extend(sentAt,
                     voters.Ids.Union(_log.Voters.Ids).Select(_options.ElectionTimeoutOf).Append(_options.Times.ElectionTimeout).Min());
                 _pipeline.UpdateInterval();
-                await Task.Delay(_options.Times.HeartbeatInterval, Lost);
+                await Task.Delay(_options.Times.HeartbeatInterval, TermEnded);
             }
         }
         catch (Exception exception) when (exception is OperationCanceledException || LibraryCluster.IsEndOfTerm(exception))

@@ -10,7 +10,7 @@ namespace Granary.Replication.Raft.Consensus;
 /// The rounds continue while an entry is uncommitted. They repair what the pipeline does not handle: a failed or rejected request, a voter
 /// that lags, and a voter change.
 /// </remarks>
-internal sealed class ReplicationPipeline(LibraryCluster cluster, RaftLog log, RaftOptions options, TermNumber term, CancellationToken lost)
+internal sealed class ReplicationPipeline(LibraryCluster cluster, RaftLog log, RaftOptions options, TermNumber term, CancellationToken termEnded)
 {
     // Each entry costs a flush on every member, so more entries per round trip would gain little.
     private const int EntriesPerRoundTrip = 12;
@@ -44,10 +44,10 @@ internal sealed class ReplicationPipeline(LibraryCluster cluster, RaftLog log, R
                 ?? throw new EtcdException(index == 0 ? EtcdError.LeaderChanged : EtcdError.Timeout, outcomeUnknown: index != 0);
         }
 
-        var committed = log.WaitForCommit(index, lost);
+        var committed = log.WaitForCommit(index, termEnded);
         foreach (var peer in cluster.Members)
         {
-            peer.Window?.Send(term, CommitAcknowledged, lost);
+            peer.Window?.Send(term, CommitAcknowledged, termEnded);
         }
 
         // Not awaited: it ends with the term at the latest.
@@ -68,7 +68,7 @@ internal sealed class ReplicationPipeline(LibraryCluster cluster, RaftLog log, R
     {
         try
         {
-            return lost.IsCancellationRequested ? null : log.TryPropose(new RaftEntry(term, EntryKind.Data, payload));
+            return termEnded.IsCancellationRequested ? null : log.TryPropose(new RaftEntry(term, EntryKind.Data, payload));
         }
         catch (ObjectDisposedException)
         {
@@ -87,7 +87,7 @@ internal sealed class ReplicationPipeline(LibraryCluster cluster, RaftLog log, R
         // A voter change that is appended after this check has a higher index.
         if (index > log.CommitIndex && log.PendingVoterChange == 0 && ReferenceEquals(voters, log.Voters))
         {
-            await log.Commit(index, lost);
+            await log.Commit(index, termEnded);
         }
     }
 
@@ -97,7 +97,7 @@ internal sealed class ReplicationPipeline(LibraryCluster cluster, RaftLog log, R
         {
             while (log.CommitIndex < log.LastIndex && !Interlocked.Exchange(ref _isForcingRounds, true))
             {
-                await cluster.ForceReplicationAsync(lost);
+                await cluster.ForceReplicationAsync(termEnded);
                 Interlocked.Exchange(ref _isForcingRounds, false);
             }
         }

@@ -61,7 +61,7 @@ internal sealed class AppendWindow(ulong member, PeerLink link, RaftLog log, Mem
     }
 
     /// <summary>Sends the entries that the voter lacks, as far as the window allows. Each response makes space for the rest.</summary>
-    public void Send(TermNumber term, Func<Task> onAccepted, CancellationToken lost)
+    public void Send(TermNumber term, Func<Task> onAccepted, CancellationToken termEnded)
     {
         lock (_gate)
         {
@@ -76,7 +76,7 @@ internal sealed class AppendWindow(ulong member, PeerLink link, RaftLog log, Mem
                 };
 
                 // Checked after the reads, because the token is canceled before the log accepts the entries of a later leader.
-                if (lost.IsCancellationRequested)
+                if (termEnded.IsCancellationRequested)
                 {
                     return;
                 }
@@ -84,15 +84,15 @@ internal sealed class AppendWindow(ulong member, PeerLink link, RaftLog log, Mem
                 _sent = end;
                 _requests = _requests + 1;
                 _bytes = _bytes + request.PayloadBytes;
-                _latest = Exchange(request, onAccepted, lost);
+                _latest = Exchange(request, onAccepted, termEnded);
             }
         }
     }
 
-    private async Task Exchange(RaftRequest.Append request, Func<Task> onAccepted, CancellationToken lost)
+    private async Task Exchange(RaftRequest.Append request, Func<Task> onAccepted, CancellationToken termEnded)
     {
         var start = Stopwatch.GetTimestamp();
-        var response = link.Send(request, lost);
+        var response = link.Send(request, termEnded);
         await ((Task)response).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing | ConfigureAwaitOptions.ForceYielding);
         var isAccepted = response.IsCompletedSuccessfully && (await response).IsAccepted;
         var isCongested = Stopwatch.GetElapsedTime(start) > CongestedRoundTrips * progress.RoundTripOf(member);
@@ -106,7 +106,7 @@ internal sealed class AppendWindow(ulong member, PeerLink link, RaftLog log, Mem
 
         if (isAccepted)
         {
-            Send(request.Term, onAccepted, lost);
+            Send(request.Term, onAccepted, termEnded);
 
             // Not awaited, so that the rounds do not wait for this member's disk. It fails only if the term or the log has.
             _ = onAccepted();

@@ -25,7 +25,7 @@ internal sealed class LibraryCluster : RaftCluster<Peer>
     private readonly ILogger _logger;
     private readonly SemaphoreSlim _voterChange = new(1);
     private readonly Signal _votersApplied = new();
-    private readonly LastTime _transferred = new();
+    private readonly LastSeen _transferred = new();
     private volatile VoterSet? _appliedVoters;
     private long _transferredTerm;
     private long _rejectedTerm;
@@ -84,7 +84,7 @@ internal sealed class LibraryCluster : RaftCluster<Peer>
         await ApplyVoters(cancellationToken);
         await StartAsync(cancellationToken);
         StartFollowing();
-        _background = Task.WhenAll(Task.Run(FollowVoters, CancellationToken.None), isNew && !_options.IsReluctant ? CampaignAsFounder() : Task.CompletedTask);
+        _background = Task.WhenAll(Task.Run(FollowVoters, CancellationToken.None), isNew && !_options.HasLowElectionPriority ? CampaignAsFounder() : Task.CompletedTask);
     }
 
     public async Task Stop()
@@ -95,12 +95,12 @@ internal sealed class LibraryCluster : RaftCluster<Peer>
     }
 
     /// <summary>Returns whether this member is the leader and has committed the first entry of its term.</summary>
-    public bool TryGetLeadership(out TermNumber term, out CancellationToken lost)
+    public bool TryGetLeadership(out TermNumber term, out CancellationToken termEnded)
     {
         // Not the log's term: the library stores a higher term before it steps down, and a proposal in that term would impersonate its leader.
-        lost = LeadershipToken;
+        termEnded = LeadershipToken;
         term = _state.CampaignTerm;
-        return !lost.IsCancellationRequested;
+        return !termEnded.IsCancellationRequested;
     }
 
     /// <summary>Appends an entry, and returns its index once it is committed.</summary>
@@ -173,7 +173,7 @@ internal sealed class LibraryCluster : RaftCluster<Peer>
     public void DeferToSuccessor(TermNumber term)
     {
         Interlocked.Exchange(ref _transferredTerm, term.Value);
-        _transferred.Note();
+        _transferred.Mark();
     }
 
     /// <summary>Starts an election without waiting for the election timeout. The library has no such operation, so its timer is restarted with no delay.</summary>
@@ -365,7 +365,7 @@ internal sealed class LibraryCluster : RaftCluster<Peer>
         private const double CampaignSpread = 0.5;
 
         private double Earliest =>
-            options.Times.ElectionTimeout.TotalMilliseconds * (EarliestCampaign + (options.IsReluctant ? CampaignSpread : 0));
+            options.Times.ElectionTimeout.TotalMilliseconds * (EarliestCampaign + (options.HasLowElectionPriority ? CampaignSpread : 0));
 
         public double HeartbeatThreshold => options.Times.HeartbeatInterval.TotalMilliseconds / Earliest;
 

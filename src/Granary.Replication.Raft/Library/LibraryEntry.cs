@@ -5,11 +5,11 @@ using Granary.Replication.Raft.Storage;
 namespace Granary.Replication.Raft.Library;
 
 /// <summary>An entry, or the base of a log, as the library sees it.</summary>
-internal sealed class LibraryEntry(RaftEntry entry, LogBase? snapshot = null) : IRaftLogEntry
+internal sealed class LibraryEntry(RaftEntry entry, SnapshotMetadata? snapshot = null) : IRaftLogEntry
 {
     public RaftEntry Entry => entry;
 
-    public LogBase? Snapshot => snapshot;
+    public SnapshotMetadata? Snapshot => snapshot;
 
     /// <summary>The index of a proposal once the log has accepted it; otherwise 0.</summary>
     public RaftIndex Index { get; set; }
@@ -24,7 +24,7 @@ internal sealed class LibraryEntry(RaftEntry entry, LogBase? snapshot = null) : 
 
     public long? Length => entry.Payload.Length;
 
-    public static LibraryEntry Of(LogBase snapshot) => new(new RaftEntry(snapshot.Term, EntryKind.Data, default), snapshot);
+    public static LibraryEntry Of(SnapshotMetadata snapshot) => new(new RaftEntry(snapshot.Term, EntryKind.Data, default), snapshot);
 
     /// <summary>Converts any entry, including those that the library creates itself.</summary>
     public static async ValueTask<RaftEntry> Convert<T>(T entry, CancellationToken cancellationToken)

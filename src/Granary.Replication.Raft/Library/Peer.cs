@@ -236,12 +236,12 @@ internal sealed class Peer(LibraryCluster cluster, RaftLog log, ulong memberId, 
         }
 
         bool IsNeeded() => cluster.Progress.HasResponded(memberId, options.Times.ElectionTimeout)
-            && !OthersSuffice(request.Term, requestedEnd);
+            && !HasQuorumWithoutPeer(request.Term, requestedEnd);
     }
 
     // A voter that has not failed may be silent until its request times out, so it counts only once it has acknowledged a later entry.
     // That is not required while a voter is catching up, because the next round may then be unable to start until the retries have ended.
-    private bool OthersSuffice(TermNumber term, RaftIndex requestedEnd)
+    private bool HasQuorumWithoutPeer(TermNumber term, RaftIndex requestedEnd)
     {
         var voters = cluster.Members;
         var others = voters.Where(peer => peer != this && !cluster.Progress.HasFailed(peer.MemberId)).ToList();

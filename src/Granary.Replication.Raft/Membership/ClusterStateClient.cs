@@ -8,7 +8,7 @@ namespace Granary.Replication.Raft.Membership;
 
 /// <summary>Reads and changes the cluster state at the leader, without Orleans, which itself depends on that state.</summary>
 internal sealed class ClusterStateClient(
-    RaftOptions options, Leadership leadership, PeerClient client, ClusterView view, LeaderContact contact, EngineOutcome outcome)
+    RaftOptions options, RaftLeader raftLeader, PeerClient client, ClusterView view, LeaderContact contact, EngineLifetime lifetime)
 {
     private ClusterTimes Times => options.Times;
 
@@ -51,7 +51,7 @@ internal sealed class ClusterStateClient(
             }
 
             next.Sequence++;
-            if (await Ask(leader, new PeerRequest { SwapState = next }) is { IsConfirmed: true })
+            if (await Invoke(leader, new PeerRequest { SwapState = next }) is { IsConfirmed: true })
             {
                 return next;
             }
@@ -72,15 +72,15 @@ internal sealed class ClusterStateClient(
     {
         while (true)
         {
-            outcome.ThrowIfFailed();
-            if (options.Clock.GetElapsedTime(start) > timeout || outcome.Ended.IsCancellationRequested)
+            lifetime.ThrowIfFailed();
+            if (options.Clock.GetElapsedTime(start) > timeout || lifetime.Ended.IsCancellationRequested)
             {
                 throw new EngineUnavailableException("there is no leader, or it does not respond");
             }
 
             foreach (var candidate in Candidates())
             {
-                if (await Ask(candidate, new PeerRequest { ReadState = new Empty() }) is { IsConfirmed: true } result)
+                if (await Invoke(candidate, new PeerRequest { ReadState = new Empty() }) is { IsConfirmed: true } result)
                 {
                     return (candidate, result);
                 }
@@ -93,7 +93,7 @@ internal sealed class ClusterStateClient(
     // A member to which no leader sends heartbeats, such as one that has just been added, has to ask all.
     private IEnumerable<ulong> Candidates()
     {
-        if (leadership.Seat is not null)
+        if (raftLeader.Won is not null)
         {
             return [options.MemberId];
         }
@@ -106,10 +106,10 @@ internal sealed class ClusterStateClient(
         return view.Latest.Members.Where(other => other.Id != options.MemberId && !other.IsLearner).Select(static other => other.Id);
     }
 
-    private async Task<StateResult?> Ask(ulong leader, PeerRequest request)
+    private async Task<StateResult?> Invoke(ulong leader, PeerRequest request)
     {
         var result = leader == options.MemberId
-            ? await leadership.Handle(request).WaitAsync(Times.RequestTimeout, options.Clock)
+            ? await raftLeader.Handle(request).WaitAsync(Times.RequestTimeout, options.Clock)
                 .ContinueWith(static task => task.IsCompletedSuccessfully ? task.Result : null, TaskScheduler.Default)
             : (await client.TryCall(leader, request, Times.ElectionTimeout, CancellationToken.None))?.State;
         view.Learn(result?.Cluster);

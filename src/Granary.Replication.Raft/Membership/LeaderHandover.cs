@@ -15,7 +15,7 @@ namespace Granary.Replication.Raft.Membership;
 internal sealed partial class LeaderHandover(
     RaftOptions options, RaftLog log, ClusterView view, PeerClient client, ClusterStateServer states, ILogger logger)
 {
-    private readonly LastTime _resigned = new();
+    private readonly LastSeen _resigned = new();
 
     /// <summary>Whether an election that this member has caused may still be in progress.</summary>
     public bool HasJustResigned => _resigned.IsWithin(options.Times.ElectionTimeout);
@@ -23,7 +23,7 @@ internal sealed partial class LeaderHandover(
     /// <summary>Resigns if a voter has caught up, preferably in favor of one that can serve.</summary>
     public async Task ToAnyVoter(RaftTerm term, bool mustBeReady)
     {
-        if (!term.Lost.IsCancellationRequested && await FindSuccessor(term, mustBeReady) is { } successor)
+        if (!term.TermEnded.IsCancellationRequested && await FindSuccessor(term, mustBeReady) is { } successor)
         {
             await To(term, successor);
         }
@@ -31,11 +31,11 @@ internal sealed partial class LeaderHandover(
 
     public Task To(RaftTerm term, ulong successor) => states.BetweenSwaps(async () =>
     {
-        if (!term.Lost.IsCancellationRequested)
+        if (!term.TermEnded.IsCancellationRequested)
         {
             LogResigns(logger, successor, term.Number.Value);
             await term.Resign(successor);
-            _resigned.Note();
+            _resigned.Mark();
         }
     });
 

@@ -14,9 +14,9 @@ internal sealed class MemberFeeds(
     ClusterView view,
     PublishedIndex published,
     NetworkTransport transport,
-    EngineOutcome outcome,
+    EngineLifetime lifetime,
     RaftTerm term,
-    CancellationToken over) : IAsyncDisposable
+    CancellationToken termEnded) : IAsyncDisposable
 {
     private readonly Dictionary<ulong, Task> _feeds = [];
 
@@ -26,7 +26,7 @@ internal sealed class MemberFeeds(
         var state = view.Known;
         foreach (var row in Receivers(options.MemberId, log, state).Where(row => !_feeds.ContainsKey(row.Id)))
         {
-            _feeds[row.Id] = outcome.Run(_ => Feed(row.Id));
+            _feeds[row.Id] = lifetime.Run(_ => Feed(row.Id));
         }
 
         PublishProgress(options.MemberId, log, state, term, published);
@@ -39,7 +39,7 @@ internal sealed class MemberFeeds(
     {
         // A witness that was down continues from any base.
         var matches = Receivers(leader, log, state).Where(row => !row.IsWitness || term.IsActive(row.Id))
-            .Select(row => term.DispensableFor(row.Id));
+            .Select(row => term.TrimmableIndex(row.Id));
         published.PublishProgress(matches.Append(log.CommitIndex).Min(), SecuredIndex(leader, log, state, term));
     }
 
@@ -63,7 +63,7 @@ internal sealed class MemberFeeds(
     {
         var times = options.Times;
         var learner = term.FeedOf(id);
-        while (!over.IsCancellationRequested && view.Known.Find(id) is not null)
+        while (!termEnded.IsCancellationRequested && view.Known.Find(id) is not null)
         {
             var next = published.NextPublication;
             try
@@ -72,29 +72,29 @@ internal sealed class MemberFeeds(
                 {
                     if (term.IsActive(id))
                     {
-                        await transport.Announce(id, times.ElectionTimeout, over);
+                        await transport.Announce(id, times.ElectionTimeout, termEnded);
                     }
                 }
-                else if (await learner.Send(over))
+                else if (await learner.Send(termEnded))
                 {
                     continue;
                 }
                 else if (term.MatchOf(id) < log.Base.Index)
                 {
                     // The member is fetching a snapshot, and needs only heartbeats.
-                    next = Task.Delay(times.HeartbeatInterval, over);
+                    next = Task.Delay(times.HeartbeatInterval, termEnded);
                 }
                 else if (view.Known.Find(id)?.IsReplica() is true)
                 {
-                    next = Task.WhenAll(next, Task.Delay(ReadReplicas.FeedPause(view.Known), over));
+                    next = Task.WhenAll(next, Task.Delay(ReadReplicas.FeedPause(view.Known), termEnded));
                 }
             }
             catch (Exception exception) when (PeerConnection.IsFailure(exception))
             {
-                next = Task.Delay(times.HeartbeatInterval, over);
+                next = Task.Delay(times.HeartbeatInterval, termEnded);
             }
 
-            await next.WaitAsync(times.HeartbeatInterval, over).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await next.WaitAsync(times.HeartbeatInterval, termEnded).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
     }
 }

@@ -9,7 +9,7 @@ namespace Granary.Replication.Raft.Membership;
 
 /// <summary>The members in the cluster state. A change only records the intent; the leader then adds or removes the voter, and the caller waits for that.</summary>
 internal sealed class RaftMemberRegistry(
-    ulong memberId, RaftEngineOptions options, ClusterStateClient cluster, ClusterView view, WitnessLogs witnesses, EngineOutcome outcome)
+    ulong memberId, RaftEngineOptions options, ClusterStateClient cluster, ClusterView view, WitnessLogs witnesses, EngineLifetime lifetime)
     : IMemberRegistry
 {
     public int Version => view.Known.Version;
@@ -23,7 +23,7 @@ internal sealed class RaftMemberRegistry(
         {
             rows = (await cluster.Read()).Cluster.Members;
         }
-        catch (Exception exception) when (exception is EngineFailedException or EngineUnavailableException && outcome.IsRemoved)
+        catch (Exception exception) when (exception is EngineFailedException or EngineUnavailableException && lifetime.IsRemoved)
         {
             // A member that has removed itself still responds to that request, and may learn of its removal only during this read.
             rows = view.Known.Members.Where(row => !row.IsLeaving && row.Id != memberId);
@@ -103,7 +103,7 @@ internal sealed class RaftMemberRegistry(
             });
             await cluster.Until(current => current.Cluster.Find(id) is null);
         }
-        catch (EngineFailedException) when (id == memberId && outcome.IsRemoved && removed is not null)
+        catch (EngineFailedException) when (id == memberId && lifetime.IsRemoved && removed is not null)
         {
             // The others refuse this member, so the removal is complete.
         }

@@ -29,7 +29,7 @@ internal static class ReadReplicas
         {
             if (WithSameUrl(state, options) is { } other)
             {
-                state.Expel(other.IsReplica() && other.Name == options.Name ? other.Id : throw new EngineFailedException(
+                state.RemoveMember(other.IsReplica() && other.Name == options.Name ? other.Id : throw new EngineFailedException(
                     $"member {other.Id:x} already has the peer URL {string.Join(',', other.PeerUrls)}: give this read replica " +
                     $"its own --initial-advertise-peer-urls, or run `etcdctl member remove {other.Id:x}`"));
             }

@@ -19,7 +19,7 @@ namespace Granary.Replication.Raft.Membership;
 internal sealed partial class VoterAlignment(
     RaftOptions options, RaftLog log, ClusterView view, ClusterStateServer states, LeaderHandover handover, ILogger logger)
 {
-    public async Task Align(RaftTerm term, CancellationToken over)
+    public async Task Align(RaftTerm term, CancellationToken termEnded)
     {
         foreach (var row in view.Known.Members)
         {
@@ -29,9 +29,9 @@ internal sealed partial class VoterAlignment(
             }
             else if (row.IsLeaving)
             {
-                await term.RemoveVoter(row.Id, over);
+                await term.RemoveVoter(row.Id, termEnded);
                 var next = view.Known.Clone();
-                next.Expel(row.Id);
+                next.RemoveMember(row.Id);
                 next.Sequence++;
                 if (await states.Swap(term, next))
                 {
@@ -40,7 +40,7 @@ internal sealed partial class VoterAlignment(
             }
             else if (!row.IsLearner && !log.Voters.Ids.Contains(row.Id) && term.IsCaughtUp(row.Id))
             {
-                await term.AddVoter(row.Id, over);
+                await term.AddVoter(row.Id, termEnded);
                 Log.Voter(logger, row.Id);
             }
         }

@@ -7,7 +7,7 @@ using Granary.Replication.Raft.Wire;
 namespace Granary.Replication.Raft.Network;
 
 /// <summary>Decides with which processes this member communicates, and remembers what they have stated about themselves.</summary>
-internal sealed class PeerGate(RaftEngineOptions options, Identity identity, ClusterView view, EngineOutcome outcome) : IPeerGate
+internal sealed class PeerGate(RaftEngineOptions options, Identity identity, ClusterView view, EngineLifetime lifetime) : IPeerGate
 {
     private readonly ConcurrentDictionary<ulong, Hello> _hellos = new();
 
@@ -64,11 +64,11 @@ internal sealed class PeerGate(RaftEngineOptions options, Identity identity, Clu
     {
         if (refusal == Refusal.Removed)
         {
-            outcome.Remove(MemberErrors.Removed(options, identity.MemberId));
+            lifetime.Remove(MemberErrors.Removed(options, identity.MemberId));
         }
         else if (refusal == Refusal.OtherDirectory && view.Latest.Find(identity.MemberId)?.DirectoryId != identity.DirectoryId)
         {
-            outcome.Fail(MemberErrors.DataLost(options, identity.MemberId));
+            lifetime.Fail(MemberErrors.DataLost(options, identity.MemberId));
         }
 
         return new IOException(refusal switch

@@ -62,7 +62,7 @@ internal static class RaftMessages
                 return new RaftRequest.Vote(from, term, IndexOf(vote.Last), TermOf(vote.Last));
             case { Base: { } sent }:
                 var voters = new VoterSet(sent.Voters);
-                var snapshot = new LogBase(IndexOf(sent.Last), TermOf(sent.Last), voters) { Summary = sent.Summary.Memory };
+                var snapshot = new SnapshotMetadata(IndexOf(sent.Last), TermOf(sent.Last), voters) { Summary = sent.Summary.Memory };
                 return new RaftRequest.Snapshot(from, term, snapshot);
             case { Resigned: { } resigned }:
                 return new RaftRequest.Resigned(from, term, resigned.Successor);

@@ -19,8 +19,8 @@ internal sealed partial class RaftLogEngine(
     ClusterView view,
     PublishedIndex published,
     LeaderContact contact,
-    EngineOutcome outcome,
-    Leadership leadership,
+    EngineLifetime lifetime,
+    RaftLeader raftLeader,
     ReplicaFetcher fetcher,
     LogAdmission admission,
     WitnessLogs witnesses,
@@ -30,7 +30,7 @@ internal sealed partial class RaftLogEngine(
     ILogger logger) : ILogEngine
 {
     private readonly EntryReplay _replay = new(log, follower);
-    private readonly LastTime _notified = new();
+    private readonly LastSeen _notified = new();
     private volatile bool _isLearner;
     private bool _isFollowing;
 
@@ -60,30 +60,30 @@ internal sealed partial class RaftLogEngine(
         while (true)
         {
             cancellationToken.ThrowIfCancellationRequested();
-            outcome.ThrowIfFailed();
+            lifetime.ThrowIfFailed();
             if (fetcher.HasCopy)
             {
-                leadership.LastReady.Forget();
+                raftLeader.LastReady.Forget();
                 fetcher.Load(follower, cancellationToken);
             }
 
-            var seat = leadership.Seat;
+            var won = raftLeader.Won;
             var through = published.ApplicableIndex;
             if (_replay.Index < through && _replay.Step(through) is { } needed)
             {
                 fetcher.Require(needed, contact.Leader.MemberId);
-                leadership.LastReady.Forget();
+                raftLeader.LastReady.Forget();
                 published.Wait(options.Times.HeartbeatInterval, cancellationToken);
                 continue;
             }
 
-            leadership.LastReady.Note();
-            if (seat is not null && _replay.Index >= seat.StartIndex && seat.TryClaim())
+            raftLeader.LastReady.Mark();
+            if (won is not null && _replay.Index >= won.StartIndex && won.TryClaim())
             {
                 _isFollowing = false;
-                Log.Leads(logger, seat.Term.Number.Value);
-                return new ServedTerm(seat, leadership, outcome, lost =>
-                    new RaftRecordLog(seat.Term, published, witnesses, new RecordIndex(replica.State.AppliedIndex), log.MaxPayloadBytes, lost));
+                Log.Leads(logger, won.Term.Number.Value);
+                return new ServedTerm(won, raftLeader, lifetime, termEnded =>
+                    new RaftRecordLog(won.Term, published, witnesses, new RecordIndex(replica.State.AppliedIndex), log.MaxPayloadBytes, termEnded));
             }
 
             TrackLeader();
@@ -97,13 +97,13 @@ internal sealed partial class RaftLogEngine(
     /// <summary>Called for each request from a leader, on the thread that handles it. A busy replica must not make the leader seem dead.</summary>
     public void OnHeartbeat(TermNumber term)
     {
-        if (known.Leader is { IsOwn: false, Over.IsCancellationRequested: false } leader && leader.Term == term.Value)
+        if (known.Leader is { IsLocal: false, TermEnded.IsCancellationRequested: false } leader && leader.Term == term.Value)
         {
             known.RecordHeartbeat();
         }
     }
 
-    public void Dispose() => leadership.StopServing();
+    public void Dispose() => raftLeader.StopServing();
 
     // The record that starts a term names its leader. That member has published its silo before.
     private void TrackLeader()
@@ -120,7 +120,7 @@ internal sealed partial class RaftLogEngine(
         if (!_isFollowing && isCurrent && view.Known.Find(state.MemberId) is { } leader)
         {
             _isFollowing = true;
-            known.Begin(state.Term, state.LeaderId, leader.Id, leader.Silo, isOwn: false);
+            known.Begin(state.Term, state.LeaderId, leader.Id, leader.Silo, isLocal: false);
             if (contact.LastRequest.IsWithin(options.Times.HeartbeatInterval))
             {
                 known.RecordHeartbeat();
@@ -132,44 +132,44 @@ internal sealed partial class RaftLogEngine(
 
         if (!_notified.IsWithin(options.Times.HeartbeatInterval / 4))
         {
-            _notified.Note();
+            _notified.Mark();
             _isLearner = view.Known.Find(options.MemberId)?.IsLearner is true;
             known.NotifyChanged();
         }
     }
 
     private sealed class ServedTerm(
-        LeaderSeat seat, Leadership leadership, EngineOutcome outcome, Func<CancellationToken, IRecordLog> openLog)
+        WonTerm won, RaftLeader raftLeader, EngineLifetime lifetime, Func<CancellationToken, IRecordLog> openLog)
         : ILeaderTerm
     {
-        private readonly CancellationTokenSource _lost = CancellationTokenSource.CreateLinkedTokenSource(seat.Term.Lost, outcome.Ended);
+        private readonly CancellationTokenSource _termEnded = CancellationTokenSource.CreateLinkedTokenSource(won.Term.TermEnded, lifetime.Ended);
         private bool _isDisposed;
 
-        public long Number => seat.Term.Number.Value;
+        public long Number => won.Term.Number.Value;
 
         public ulong LeaderId { get; } = RandomId.New();
 
-        public bool IsDeposed => _lost.IsCancellationRequested && LostReason is null;
+        public bool IsDeposed => _termEnded.IsCancellationRequested && LostReason is null;
 
-        public string? LostReason => outcome.Failure;
+        public string? LostReason => lifetime.Failure;
 
         public ulong Successor { get; set; }
 
-        public Task<ulong> PreferredSuccessor => seat.PreferredSuccessor;
+        public Task<ulong> PreferredSuccessor => won.PreferredSuccessor;
 
         public void CatchUp(CancellationToken cancellationToken)
         {
             // A term is claimed only after its predecessors' records are applied.
         }
 
-        public IRecordLog OpenLog() => openLog(_lost.Token);
+        public IRecordLog OpenLog() => openLog(_termEnded.Token);
 
-        public void CancelAppendsAfter(TimeSpan time) => _lost.CancelAfter(time);
+        public void CancelAppendsAfter(TimeSpan time) => _termEnded.CancelAfter(time);
 
         public bool TryHandOver()
         {
-            leadership.HandOver(seat).GetAwaiter().GetResult();
-            return _lost.IsCancellationRequested;
+            raftLeader.HandOver(won).GetAwaiter().GetResult();
+            return _termEnded.IsCancellationRequested;
         }
 
         // The source is only canceled, because the role loop may still call CancelAppendsAfter.
@@ -177,8 +177,8 @@ internal sealed partial class RaftLogEngine(
         {
             if (!Interlocked.Exchange(ref _isDisposed, true))
             {
-                _lost.Cancel();
-                leadership.Release(seat, Successor).GetAwaiter().GetResult();
+                _termEnded.Cancel();
+                raftLeader.Release(won, Successor).GetAwaiter().GetResult();
             }
         }
     }

@@ -14,9 +14,9 @@ namespace Granary.Replication.Raft.Records;
 /// <param name="witnesses">Their logs limit what may be appended.</param>
 /// <param name="lastRecord">The last record of earlier terms.</param>
 /// <param name="maxPayloadBytes">The size limit of an entry.</param>
-/// <param name="lost">Canceled when appends must fail.</param>
+/// <param name="termEnded">Canceled when appends must fail.</param>
 internal sealed class RaftRecordLog(
-    RaftTerm term, PublishedIndex published, WitnessLogs witnesses, RecordIndex lastRecord, int maxPayloadBytes, CancellationToken lost) : IRecordLog
+    RaftTerm term, PublishedIndex published, WitnessLogs witnesses, RecordIndex lastRecord, int maxPayloadBytes, CancellationToken termEnded) : IRecordLog
 {
     // An entry must reach the followers within the election timeout.
     private const int EntryBytes = 2 << 20;
@@ -38,7 +38,7 @@ internal sealed class RaftRecordLog(
 
     public int MaxRecordBytes => maxPayloadBytes - EntryPayload.GroupHeaderBytes - MaxLengthBytes;
 
-    public CancellationToken Lost => lost;
+    public CancellationToken TermEnded => termEnded;
 
     public bool IsLeading => term.HasQuorum;
 
@@ -112,13 +112,13 @@ internal sealed class RaftRecordLog(
         {
             // The records after a failed group must not reach the log without it.
             EtcdException.ThrowIf(_hasFailed ? EtcdError.LeaderChanged : null);
-            return isPipelined ? await term.ProposePipelined(_payloads, lost).ConfigureAwait(false) : ProposeInTurn();
+            return isPipelined ? await term.ProposePipelined(_payloads, termEnded).ConfigureAwait(false) : ProposeInTurn();
         }
         catch (Exception exception) when (exception is EtcdException or OperationCanceledException)
         {
             // A proposal may fail just before the term's token is canceled.
             _hasFailed = true;
-            await Task.Delay(TimeSpan.FromSeconds(1), lost).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await Task.Delay(TimeSpan.FromSeconds(1), termEnded).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             throw new LogFailedException("the Raft cluster", exception);
         }
     }
@@ -128,7 +128,7 @@ internal sealed class RaftRecordLog(
         RaftIndex last = 0;
         foreach (var payload in _payloads)
         {
-            last = term.Propose(payload, lost).GetAwaiter().GetResult();
+            last = term.Propose(payload, termEnded).GetAwaiter().GetResult();
         }
 
         return last;

@@ -25,7 +25,7 @@ internal sealed partial class ReplicaFetcher(
     PeerClient client,
     ClusterView view,
     PublishedIndex published,
-    EngineOutcome outcome,
+    EngineLifetime lifetime,
     ILogger logger) : ISnapshotFetcher
 {
     // A source that has failed this often in a row is abandoned for another one.
@@ -44,7 +44,7 @@ internal sealed partial class ReplicaFetcher(
     /// <summary>Whether a fetched copy is waiting to be loaded.</summary>
     public bool HasCopy => spool.LastRecord is not null;
 
-    public bool HasOrFetches(LogBase snapshot, ulong source) => Require(EntryPayload.LastRecordOf(snapshot), source);
+    public bool HasOrFetches(SnapshotMetadata snapshot, ulong source) => Require(EntryPayload.LastRecordOf(snapshot), source);
 
     /// <summary>Returns whether this member has the state up to a record on disk. If not, it starts getting it there, preferably from the given member.</summary>
     public bool Require(RecordIndex record, ulong source)
@@ -63,7 +63,7 @@ internal sealed partial class ReplicaFetcher(
             }
             else if (_fetching.IsCompleted)
             {
-                _fetching = outcome.Run(stopping => Fetch(record, source, stopping));
+                _fetching = lifetime.Run(stopping => Fetch(record, source, stopping));
             }
         }
 

@@ -15,7 +15,7 @@ internal sealed class ReplicaSender(StoredReplica stored) : IDisposable
 
     private readonly Lock _gate = new();
     private readonly Dictionary<ulong, Transfer> _transfers = [];
-    private readonly LastTime _used = new();
+    private readonly LastSeen _used = new();
     private bool _isDisposed;
 
     /// <summary>Whether a member is receiving a copy, or may still be catching up after one.</summary>
@@ -61,7 +61,7 @@ internal sealed class ReplicaSender(StoredReplica stored) : IDisposable
                 transfer = _transfers[receiver] = new Transfer(request.TransferId, replica.View());
             }
 
-            _used.Note();
+            _used.Mark();
             return transfer.Read(request.Number);
         }
     }
@@ -84,12 +84,12 @@ internal sealed class ReplicaSender(StoredReplica stored) : IDisposable
 
         public ulong Id => id;
 
-        public LastTime Used { get; } = new();
+        public LastSeen Used { get; } = new();
 
         // The current chunk is kept, because its response may be lost.
         public Chunk? Read(long number)
         {
-            Used.Note();
+            Used.Mark();
             if (number == _number + 1 && !_isDisposed)
             {
                 var data = _chunks.MoveNext() ? _chunks.Current : [];

@@ -12,7 +12,7 @@ public sealed record RaftOptions(ulong MemberId, ClusterTimes Times)
     public long MaxBatchBytes { get; init; } = 4 << 20;
 
     /// <summary>Whether this member waits longer than the others before it campaigns.</summary>
-    public bool IsReluctant { get; init; }
+    public bool HasLowElectionPriority { get; init; }
 
     /// <summary>Returns the election timeout of a member that has responded. Its promise lasts only that long, which limits the leader lease.</summary>
     public Func<ulong, TimeSpan> ElectionTimeoutOf { get; init; } = _ => Times.ElectionTimeout;

@@ -23,7 +23,7 @@ internal static class ClusterStates
     public static bool HasStarted(this MemberRow member) => member.DirectoryId != 0;
 
     /// <summary>Removes a member for good, and declares its silos dead.</summary>
-    public static void Expel(this ClusterState state, ulong id)
+    public static void RemoveMember(this ClusterState state, ulong id)
     {
         if (state.Find(id) is { } member)
         {

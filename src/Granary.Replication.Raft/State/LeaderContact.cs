@@ -12,10 +12,10 @@ internal sealed class LeaderContact
     public Sender Leader => _leader;
 
     /// <summary>When that leader last sent a request.</summary>
-    public LastTime LastRequest { get; } = new();
+    public LastSeen LastRequest { get; } = new();
 
     /// <summary>When this member's log last matched that leader's.</summary>
-    public LastTime LastMatch { get; } = new();
+    public LastSeen LastMatch { get; } = new();
 
     /// <summary>Receives the term of each request from a leader.</summary>
     public Action<TermNumber>? OnRequest { get; set; }
@@ -31,7 +31,7 @@ internal sealed class LeaderContact
 
             if (term == _leader.Term)
             {
-                LastRequest.Note();
+                LastRequest.Mark();
             }
         }
 

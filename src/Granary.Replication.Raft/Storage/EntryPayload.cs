@@ -45,10 +45,10 @@ internal static class EntryPayload
     public static ClusterState? StateOf(RaftEntry entry) => TypeOf(entry) == StateType ? ClusterState.Parser.ParseFrom(entry.Payload.Span[1..]) : null;
 
     /// <summary>The summary of a base. That of a log which has received nothing has no cluster.</summary>
-    public static LogSummary SummaryOf(LogBase last) => LogSummary.Parser.ParseFrom(last.Summary.Span);
+    public static LogSummary SummaryOf(SnapshotMetadata last) => LogSummary.Parser.ParseFrom(last.Summary.Span);
 
     /// <summary>The last record in the entries that a base replaces.</summary>
-    public static RecordIndex LastRecordOf(LogBase last) => new(SummaryOf(last).LastRecord);
+    public static RecordIndex LastRecordOf(SnapshotMetadata last) => new(SummaryOf(last).LastRecord);
 
     private static byte TypeOf(RaftEntry entry)
     {

@@ -47,7 +47,7 @@ internal abstract record JournalFrame
         var index = new RaftIndex(reader.Varint());
         var term = new TermNumber(reader.Varint());
         var voters = VoterSet.Decode(reader.LengthAndBytes());
-        return new Base(vote, lastIndex, new LogBase(index, term, voters) { Summary = reader.Rest.ToArray() });
+        return new Base(vote, lastIndex, new SnapshotMetadata(index, term, voters) { Summary = reader.Rest.ToArray() });
     }
 
     private static EntryKind KindOf(byte value) =>
@@ -90,7 +90,7 @@ internal abstract record JournalFrame
     }
 
     /// <summary>A new base. The log keeps only the entries after it, through <paramref name="LastIndex"/>. It repeats the vote, so that older frames can be recycled.</summary>
-    public sealed record Base(Vote CurrentVote, RaftIndex LastIndex, LogBase Value) : JournalFrame
+    public sealed record Base(Vote CurrentVote, RaftIndex LastIndex, SnapshotMetadata Value) : JournalFrame
     {
         public override ReadOnlyMemory<byte> Encode(ByteWriter head)
         {

@@ -15,7 +15,7 @@ internal sealed class LogContent
 
     public JournalFrame.Vote Vote { get; private set; } = new(0, 0);
 
-    public LogBase Base { get; private set; } = LogBase.None;
+    public SnapshotMetadata Base { get; private set; } = SnapshotMetadata.None;
 
     public RaftIndex StoredCommitIndex { get; private set; }
 

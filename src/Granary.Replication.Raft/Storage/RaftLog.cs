@@ -60,7 +60,7 @@ public sealed class RaftLog : IDisposable
     /// <summary>The member that this one voted for in the current term; 0 for none.</summary>
     public ulong VotedFor => Locked(static log => log._content.Vote.Candidate);
 
-    public LogBase Base => Locked(static log => log._content.Base);
+    public SnapshotMetadata Base => Locked(static log => log._content.Base);
 
     public RaftIndex LastIndex => Locked(static log => log._content.LastIndex);
 
@@ -101,14 +101,14 @@ public sealed class RaftLog : IDisposable
     /// </summary>
     /// <param name="voters">The founders.</param>
     /// <param name="term">The term before the first election.</param>
-    /// <param name="summary">The <see cref="LogBase.Summary"/> of the initial state.</param>
+    /// <param name="summary">The <see cref="SnapshotMetadata.Summary"/> of the initial state.</param>
     /// <exception cref="InvalidOperationException">The log is not new.</exception>
     public Task Bootstrap(VoterSet voters, TermNumber term, ReadOnlyMemory<byte> summary = default)
     {
         lock (_gate)
         {
             return _lastPosition == 0
-                ? Rebase(new JournalFrame.Base(new JournalFrame.Vote(term, 0), 1, new LogBase(1, term, voters) { Summary = summary }))
+                ? Rebase(new JournalFrame.Base(new JournalFrame.Vote(term, 0), 1, new SnapshotMetadata(1, term, voters) { Summary = summary }))
                 : throw new InvalidOperationException("Only a new Raft log can be bootstrapped.");
         }
     }
@@ -177,7 +177,7 @@ public sealed class RaftLog : IDisposable
     /// keeps them until a <see cref="Checkpoint"/>, so they are back after a restart.
     /// </summary>
     /// <param name="index">The last entry to discard.</param>
-    /// <param name="summary">The <see cref="LogBase.Summary"/> as of that entry.</param>
+    /// <param name="summary">The <see cref="SnapshotMetadata.Summary"/> as of that entry.</param>
     public void Trim(RaftIndex index, ReadOnlyMemory<byte> summary = default)
     {
         lock (_gate)
@@ -187,14 +187,14 @@ public sealed class RaftLog : IDisposable
             {
                 var change = VoterChanges(_content.Base.Index, index).LastOrDefault();
                 var voters = change == 0 ? _content.Base.Voters : VoterSet.Decode(_content[change].Payload.Span);
-                var newBase = new LogBase(index, _content[index].Term, voters) { Summary = summary };
+                var newBase = new SnapshotMetadata(index, _content[index].Term, voters) { Summary = summary };
                 _content.Apply(_lastPosition, new JournalFrame.Base(_content.Vote, _content.LastIndex, newBase));
             }
         }
     }
 
     /// <summary>Discards from the journal the entries up to a base, whose effects the state machine has made durable. It does nothing if the base has changed since.</summary>
-    public Task Checkpoint(LogBase durable)
+    public Task Checkpoint(SnapshotMetadata durable)
     {
         lock (_gate)
         {
@@ -292,7 +292,7 @@ public sealed class RaftLog : IDisposable
     }
 
     /// <summary>Continues from a snapshot that the state machine has made durable. Later entries stay only if the log matches the snapshot.</summary>
-    internal Task Install(LogBase snapshot)
+    internal Task Install(SnapshotMetadata snapshot)
     {
         lock (_gate)
         {

@@ -13,5 +13,5 @@ public interface ISnapshotFetcher
     /// Returns whether the state machine durably has everything up to a base. If not, it starts fetching a later state from a member, unless it is already
     /// doing so. It must not block; the leader asks again with each heartbeat.
     /// </summary>
-    bool HasOrFetches(LogBase snapshot, ulong member);
+    bool HasOrFetches(SnapshotMetadata snapshot, ulong member);
 }

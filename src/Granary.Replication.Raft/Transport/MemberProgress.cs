@@ -15,7 +15,7 @@ internal sealed class MemberProgress
     public void Record(ulong member, RaftRequest request, RaftResponse response, TimeSpan duration)
     {
         var progress = _members.GetOrAdd(member, static _ => new Progress());
-        progress.Responded.Note();
+        progress.Responded.Mark();
         var hadFailed = progress.HasFailed;
         progress.HasFailed = false;
         var index = request switch
@@ -29,7 +29,7 @@ internal sealed class MemberProgress
             if (hadFailed || duration < progress.RoundTrip || !progress.Measured.IsWithin(RoundTripLifetime))
             {
                 progress.RoundTrip = hadFailed || duration / 2 < progress.RoundTrip ? duration : 2 * progress.RoundTrip;
-                progress.Measured.Note();
+                progress.Measured.Mark();
             }
 
             if (response.IsAccepted && index > 0 && (request.Term, index).CompareTo(progress.Match) > 0)
@@ -77,9 +77,9 @@ internal sealed class MemberProgress
     {
         public volatile bool HasFailed;
 
-        public LastTime Responded { get; } = new();
+        public LastSeen Responded { get; } = new();
 
-        public LastTime Measured { get; } = new();
+        public LastSeen Measured { get; } = new();
 
         public (TermNumber Term, RaftIndex Index) Match { get; set; }
 

@@ -19,7 +19,7 @@ internal sealed class PeerLink(IRaftTransport transport, ulong self, ulong membe
     private const double MaxBytesPerSecond = 8 << 20;
     private const double MinBytesPerSecond = 64 << 10;
 
-    private readonly LastTime _failed = new();
+    private readonly LastSeen _failed = new();
     private double _voteTimeout = MinVoteTimeout;
     private double _bytesPerSecond = MaxBytesPerSecond;
     private volatile bool _isSilent;
@@ -64,7 +64,7 @@ internal sealed class PeerLink(IRaftTransport transport, ulong self, ulong membe
             _isSilent = true;
             progress.RecordFailure(member);
             StartPing();
-            _failed.Note();
+            _failed.Mark();
             throw;
         }
     }
@@ -103,7 +103,7 @@ internal sealed class PeerLink(IRaftTransport transport, ulong self, ulong membe
         }
         else
         {
-            _failed.Note();
+            _failed.Mark();
         }
 
         Volatile.Write(ref _isPinging, false);

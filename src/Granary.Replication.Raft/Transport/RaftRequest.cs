@@ -30,5 +30,5 @@ public abstract record RaftRequest(ulong From, TermNumber Term)
     public sealed record Resigned(ulong From, TermNumber Term, ulong Successor) : RaftRequest(From, Term);
 
     /// <summary>Notifies a member that the leader's log starts after <paramref name="Base"/>. The member fetches the state itself.</summary>
-    public sealed record Snapshot(ulong From, TermNumber Term, LogBase Base) : RaftRequest(From, Term);
+    public sealed record Snapshot(ulong From, TermNumber Term, SnapshotMetadata Base) : RaftRequest(From, Term);
 }

@@ -53,7 +53,7 @@ namespace Granary.Replication.Commits;
 public sealed partial class CommitLog : ICommitLog, IDisposable
 {
     // How often to check for disk space during a shortage.
-    private static readonly TimeSpan ShortageCheckInterval = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan NoSpaceCheckInterval = TimeSpan.FromSeconds(1);
 
     private static readonly TimeSpan FullStoreRetryInterval = TimeSpan.FromMilliseconds(100);
 
@@ -89,7 +89,7 @@ public sealed partial class CommitLog : ICommitLog, IDisposable
         _flushesAtClose = options.FlushesAtClose;
         _thread = new Thread(Run) { IsBackground = true, Name = "granary commit log" };
         _thread.Start();
-        _ownLoss = records.Lost.UnsafeRegister(static log => ((CommitLog)log!)._waiting.Wake(), this);
+        _ownLoss = records.TermEnded.UnsafeRegister(static log => ((CommitLog)log!)._waiting.Wake(), this);
     }
 
     public long Term => _replica.State.Term;
@@ -104,7 +104,7 @@ public sealed partial class CommitLog : ICommitLog, IDisposable
 
     public bool IsPipelined => _groups.PipelineInterval is not null;
 
-    public string? Shortage => _space.Shortage;
+    public string? NoSpaceReason => _space.NoSpaceReason;
 
     /// <inheritdoc cref="LogCapacity.IsOwnDiskFull"/>
     public bool IsOwnDiskFull => _space.IsOwnDiskFull;
@@ -176,9 +176,9 @@ public sealed partial class CommitLog : ICommitLog, IDisposable
         _records.Dispose();
     }
 
-    private bool CanApplyDeferred => _failure is null && _replica.CanApplyDeferred;
+    private bool CanCleanUpBulkDeletion => _failure is null && _replica.CanCleanUpBulkDeletion;
 
-    private bool IsLost => _records.Lost.IsCancellationRequested && _failure is null;
+    private bool IsLost => _records.TermEnded.IsCancellationRequested && _failure is null;
 
     private Task Add(PendingSystemRecord pending)
     {
@@ -189,12 +189,12 @@ public sealed partial class CommitLog : ICommitLog, IDisposable
     // How long the log's thread waits when there is nothing to write.
     private TimeSpan WaitTimeout()
     {
-        if (CanApplyDeferred)
+        if (CanCleanUpBulkDeletion)
         {
             return TimeSpan.Zero;
         }
 
-        return _space.NeedsPolling ? ShortageCheckInterval : Timeout.InfiniteTimeSpan;
+        return _space.NeedsPolling ? NoSpaceCheckInterval : Timeout.InfiniteTimeSpan;
     }
 
     private List<PendingRecord>? TakeGroup()
@@ -205,7 +205,7 @@ public sealed partial class CommitLog : ICommitLog, IDisposable
             return _waiting.Take(WaitTimeout());
         }
 
-        _waiting.Pause(CanApplyDeferred ? TimeSpan.Zero : delay);
+        _waiting.Pause(CanCleanUpBulkDeletion ? TimeSpan.Zero : delay);
         return null;
     }
 
@@ -229,18 +229,18 @@ public sealed partial class CommitLog : ICommitLog, IDisposable
 
                 _groups.Complete(retry);
 
-                for (var steps = _replica.DeferredSteps; steps > 0 && CanApplyDeferred; steps--)
+                for (var steps = _replica.BulkDeletionSteps; steps > 0 && CanCleanUpBulkDeletion; steps--)
                 {
                     _applies.Begin();
-                    _replica.ApplyDeferred();
+                    _replica.CleanUpBulkDeletion();
                     _replica.Publish(retry);
                     _applies.End();
 
                     // Like a record, this step is only in memory until the replica is flushed.
-                    _replicaFlush.Note(1);
+                    _replicaFlush.AddBytes(1);
                 }
 
-                if (_space.NeedsPolling && _time.GetElapsedTime(polled) >= ShortageCheckInterval)
+                if (_space.NeedsPolling && _time.GetElapsedTime(polled) >= NoSpaceCheckInterval)
                 {
                     polled = _time.GetTimestamp();
                     _space.Poll();
@@ -262,7 +262,7 @@ public sealed partial class CommitLog : ICommitLog, IDisposable
     {
         // Each retry counts as a new write. For a full disk, leadership must go to a member with free space and not to any.
         _applies.Begin();
-        _space.RecordShortage(exception);
+        _space.RecordNoSpace(exception);
         var isRunning = _waiting.WaitFor(FullStoreRetryInterval);
         _waiting.Refuse(isRunning ? EtcdError.NoSpace : EtcdError.Stopped);
         return isRunning;
@@ -271,17 +271,17 @@ public sealed partial class CommitLog : ICommitLog, IDisposable
     private void FailPermanently(List<PendingRecord> group, Exception exception)
     {
         _failure = exception.Message;
-        var rejection = _records.Lost.IsCancellationRequested ? EtcdError.LeaderChanged : EtcdError.Stopped;
+        var rejection = _records.TermEnded.IsCancellationRequested ? EtcdError.LeaderChanged : EtcdError.Stopped;
         _waiting.Close(rejection);
 
-        if (_records.Lost.IsCancellationRequested)
+        if (_records.TermEnded.IsCancellationRequested)
         {
-            Log.Lost(_logger, group.Count);
+            Log.LeadershipLost(_logger, group.Count);
         }
         else
         {
             Log.Failed(_logger, exception);
-            _replica.StopDeferred(new EtcdException(EtcdError.Stopped));
+            _replica.StopBulkDeletions(new EtcdException(EtcdError.Stopped));
         }
 
         foreach (var pending in group)
@@ -300,6 +300,6 @@ public sealed partial class CommitLog : ICommitLog, IDisposable
         public static partial void Failed(ILogger logger, Exception exception);
 
         [LoggerMessage(4, LogLevel.Warning, "Leadership was lost: the outcome of {Count} records is unknown.")]
-        public static partial void Lost(ILogger logger, int count);
+        public static partial void LeadershipLost(ILogger logger, int count);
     }
 }

@@ -17,7 +17,7 @@ public enum DiskCapacity
 public static class DiskCapacityText
 {
     /// <summary>The reason why some writes are rejected, or null.</summary>
-    public static string? Shortage(this DiskCapacity space) => space switch
+    public static string? NoSpaceReason(this DiskCapacity space) => space switch
     {
         DiskCapacity.Writes => null,
         DiskCapacity.Deletions => "The disk is full, except for the space reserved for deletions and compactions.",

@@ -153,7 +153,7 @@ internal sealed partial class GroupCommit
         }
 
         _metrics.GroupCommits.Record(group.Commits);
-        _space.ClearShortage();
+        _space.ClearNoSpace();
 
         Activity.Current = group.Span;
         _applies.Begin();
@@ -222,7 +222,7 @@ internal sealed partial class GroupCommit
                 }
                 catch (LogFullException exception)
                 {
-                    _space.RecordShortage(exception);
+                    _space.RecordNoSpace(exception);
                     pending.Fail(new EtcdException(EtcdError.NoSpace));
                     continue;
                 }
@@ -264,7 +264,7 @@ internal sealed partial class GroupCommit
     private RecordIndex AppendEncoded()
     {
         _records.BeginRecord(_encoded.Written.Length).Write(_encoded.Written);
-        _replicaFlush.Note(_encoded.Written.Length);
+        _replicaFlush.AddBytes(_encoded.Written.Length);
         return new RecordIndex(_records.EndRecord());
     }
 

@@ -16,7 +16,7 @@ public interface ICommitLog
     Task Failed { get; }
 
     /// <summary>The reason why writes that need disk space are temporarily rejected, or null.</summary>
-    string? Shortage { get; }
+    string? NoSpaceReason { get; }
 
     /// <summary>
     /// Whether this process is the leader, and a quorum or the database has responded to it within the election timeout. Safety must not

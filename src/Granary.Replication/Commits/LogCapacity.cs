@@ -15,33 +15,33 @@ internal sealed partial class LogCapacity(IRecordLog records, ReplicaFlush repli
     // The record size used to check whether a full log has space again while there are no writes.
     private const int TypicalRecordBytes = 4096;
 
-    private volatile Exception? _shortage;
+    private volatile Exception? _noSpaceReason;
 
     /// <summary>The operations that the disk has space for.</summary>
     public DiskCapacity Disk => disk?.Invoke() ?? DiskCapacity.Writes;
 
     /// <summary>The reason why some writes are rejected, or null.</summary>
-    public string? Shortage => _shortage?.Message ?? Disk.Shortage();
+    public string? NoSpaceReason => _noSpaceReason?.Message ?? Disk.NoSpaceReason();
 
     /// <summary>Whether writes are rejected for a lack of space that another leader would not have.</summary>
-    public bool IsOwnDiskFull => _shortage is not (null or LogFullException { IsOfOtherMember: true }) || Disk != DiskCapacity.Writes;
+    public bool IsOwnDiskFull => _noSpaceReason is not (null or LogFullException { IsOfOtherMember: true }) || Disk != DiskCapacity.Writes;
 
     /// <summary>Whether disk space must be polled.</summary>
-    public bool NeedsPolling => _shortage is not null || replicaFlush.HasFailed || Disk != DiskCapacity.Writes;
+    public bool NeedsPolling => _noSpaceReason is not null || replicaFlush.HasFailed || Disk != DiskCapacity.Writes;
 
     /// <summary>Records that a write failed for lack of space.</summary>
-    public void RecordShortage(Exception exception)
+    public void RecordNoSpace(Exception exception)
     {
-        if (_shortage is null)
+        if (_noSpaceReason is null)
         {
             Log.Full(logger, exception.Message);
         }
 
-        _shortage = exception;
+        _noSpaceReason = exception;
     }
 
     /// <summary>Clears the shortage, as after a successful write.</summary>
-    public void ClearShortage() => _shortage = null;
+    public void ClearNoSpace() => _noSpaceReason = null;
 
     /// <summary>Checks whether space has become available.</summary>
     public void Poll()
@@ -50,7 +50,7 @@ internal sealed partial class LogCapacity(IRecordLog records, ReplicaFlush repli
         replicaFlush.Begin();
         if (records.HasSpaceFor(TypicalRecordBytes))
         {
-            ClearShortage();
+            ClearNoSpace();
         }
     }
 

@@ -26,7 +26,7 @@ internal sealed partial class ReplicaFlush(IRecordLog records, Replica replica, 
     public bool IsDue => _bytesToReplay >= maxReplayBytes;
 
     /// <summary>Accounts for an appended record of the given size.</summary>
-    public void Note(int bytes) => _bytesToReplay += bytes;
+    public void AddBytes(int bytes) => _bytesToReplay += bytes;
 
     /// <summary>Starts a flush, unless one is running or there is nothing to flush.</summary>
     public void Begin()

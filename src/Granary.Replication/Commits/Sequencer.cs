@@ -35,7 +35,7 @@ namespace Granary.Replication.Commits;
 /// permission has since been revoked.
 /// </item>
 /// <item>
-/// A lease in its read set has changed since its snapshot (see <c>LeaseFences</c>). Otherwise a put could attach a key to a revoked lease,
+/// A lease in its read set has changed since its snapshot (see <c>LeaseConflictIndex</c>). Otherwise a put could attach a key to a revoked lease,
 /// or a revocation could miss a key that another range has just attached.
 /// </item>
 /// <item>Together with the batches of other ranges, it would exceed a quota.</item>
@@ -48,7 +48,7 @@ namespace Granary.Replication.Commits;
 /// </remarks>
 internal sealed class Sequencer(ReplicaState state, QuotaCounters quotas, int maxFences)
 {
-    private readonly LeaseFences _leases = new();
+    private readonly LeaseConflictIndex _leases = new();
     private readonly FencedWrites _fenced = new(maxFences);
 
     // What the unpublished batches add to the usage of each quota's prefix.
@@ -158,7 +158,7 @@ internal sealed class Sequencer(ReplicaState state, QuotaCounters quotas, int ma
     {
         if (pending is PendingBatch { Batch.Evaluation: var evaluation })
         {
-            _leases.Note(evaluation.Leases, evaluation.LeaseChanges, index);
+            _leases.Add(evaluation.Leases, evaluation.LeaseChanges, index);
             foreach (var (quota, change) in evaluation.Quotas?.Changes ?? [])
             {
                 _unappliedUsage[quota.Prefix] = _unappliedUsage.GetValueOrDefault(quota.Prefix) + change;
@@ -204,7 +204,7 @@ internal sealed class Sequencer(ReplicaState state, QuotaCounters quotas, int ma
         }
 
         var isFenced = evaluation.Origins?.Any(origin => IsFenced(origin.Process, origin.Sequence)) is true;
-        var haveLeasesChanged = !_leases.Hold(evaluation.Leases, batch.EvaluatedAt);
+        var haveLeasesChanged = !_leases.IsUnchanged(evaluation.Leases, batch.EvaluatedAt);
         var exceedsQuota = evaluation.Quotas?.Fits(UsageOf) is false;
         return isFenced || haveLeasesChanged || exceedsQuota;
     }

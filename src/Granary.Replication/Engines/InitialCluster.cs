@@ -23,7 +23,7 @@ public sealed record InitialCluster(IReadOnlyList<(string Name, IReadOnlyList<st
     }
 
     /// <summary>Returns why a member is not listed with its own peer URLs, in etcd's words; null if it is.</summary>
-    public string? ObjectionTo(string name, IReadOnlyList<string> peerUrls) => Members.FirstOrDefault(member => member.Name == name).Urls switch
+    public string? ErrorOf(string name, IReadOnlyList<string> peerUrls) => Members.FirstOrDefault(member => member.Name == name).Urls switch
     {
         null => $"couldn't find local name \"{name}\" in the initial cluster configuration",
         var urls when !UrlComparer.ResolveAlike(urls, peerUrls) =>

@@ -62,7 +62,7 @@ public sealed class RecordTail(long lastIndex)
         {
             if (_last != after)
             {
-                return Behind(after);
+                return After(after);
             }
 
             added = _added.Task;
@@ -72,11 +72,11 @@ public sealed class RecordTail(long lastIndex)
         cancellationToken.ThrowIfCancellationRequested();
         lock (_gate)
         {
-            return Behind(after);
+            return After(after);
         }
     }
 
-    private byte[][]? Behind(long after)
+    private byte[][]? After(long after)
     {
         var next = _records.Count - (_last - after);
         if (next < _first || after > _last)

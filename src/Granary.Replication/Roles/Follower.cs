@@ -127,12 +127,12 @@ public sealed partial class Follower(Replica replica, ILogger logger, Cancellati
     {
         lock (_gate)
         {
-            if (_replay is null || !replica.CanApplyDeferred)
+            if (_replay is null || !replica.CanCleanUpBulkDeletion)
             {
                 return false;
             }
 
-            replica.ApplyDeferred();
+            replica.CleanUpBulkDeletion();
             replica.Publish(WaitForSpace);
             return true;
         }

@@ -7,17 +7,17 @@ namespace Granary.Replication.Roles;
 public sealed class KnownLeader : IDisposable
 {
     private readonly Signal _changed = new();
-    private volatile Leader _leader = new(0, 0, 0, "", IsOwn: false, CancellationToken.None);
+    private volatile Leader _leader = new(0, 0, 0, "", IsLocal: false, CancellationToken.None);
     private CancellationTokenSource? _over;
 
     /// <summary>The current or most recent leader.</summary>
     public Leader Leader => _leader;
 
     /// <summary>The time of the leader's last heartbeat.</summary>
-    public LastTime LastHeartbeat { get; } = new();
+    public LastSeen LastHeartbeat { get; } = new();
 
     /// <summary>When any leader, including this process, was last known to be alive. It is never reset.</summary>
-    public LastTime LastAlive { get; } = new();
+    public LastSeen LastAlive { get; } = new();
 
     /// <summary>Completes at the next change. A caller that reads this before it reads the leader misses no change.</summary>
     public Task NextChange => _changed.Next;
@@ -34,15 +34,15 @@ public sealed class KnownLeader : IDisposable
 
     public void RecordHeartbeat()
     {
-        LastAlive.Note();
-        LastHeartbeat.Note();
+        LastAlive.Mark();
+        LastHeartbeat.Mark();
     }
 
     /// <summary>Ends the term, and cancels the calls that wait for its leader.</summary>
     public void End()
     {
         LastHeartbeat.Forget();
-        _leader = _leader with { IsOwn = false };
+        _leader = _leader with { IsLocal = false };
         _ = _over?.CancelAsync();
         NotifyChanged();
     }
@@ -54,11 +54,11 @@ public sealed class KnownLeader : IDisposable
     /// <param name="leaderId">An ID unique to this leader.</param>
     /// <param name="memberId">The leader's member ID.</param>
     /// <param name="silo">The address of the leader's silo.</param>
-    /// <param name="isOwn">Whether this process is the leader.</param>
-    public void Begin(long term, ulong leaderId, ulong memberId, string silo, bool isOwn)
+    /// <param name="isLocal">Whether this process is the leader.</param>
+    public void Begin(long term, ulong leaderId, ulong memberId, string silo, bool isLocal)
     {
         _over = new CancellationTokenSource();
-        _leader = new Leader(term, leaderId, memberId, silo, isOwn, _over.Token);
+        _leader = new Leader(term, leaderId, memberId, silo, isLocal, _over.Token);
     }
 
     /// <summary>Wakes the waiters, so that they check again.</summary>

@@ -5,6 +5,6 @@ namespace Granary.Replication.Roles;
 /// <param name="Id">An ID unique to this leader. Term numbers can repeat after the database loses data.</param>
 /// <param name="MemberId">The leader's member ID.</param>
 /// <param name="Silo">The address of the leader's silo, in Orleans' notation; empty for the local silo.</param>
-/// <param name="IsOwn">Whether this process is the leader.</param>
-/// <param name="Over">Canceled when this process learns that the term is over.</param>
-public sealed record Leader(long Term, ulong Id, ulong MemberId, string Silo, bool IsOwn, CancellationToken Over);
+/// <param name="IsLocal">Whether this process is the leader.</param>
+/// <param name="TermEnded">Canceled when this process learns that the term is over.</param>
+public sealed record Leader(long Term, ulong Id, ulong MemberId, string Silo, bool IsLocal, CancellationToken TermEnded);

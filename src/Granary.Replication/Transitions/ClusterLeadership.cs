@@ -12,11 +12,11 @@ internal sealed class ClusterLeadership(RoleLoop roles, ILogEngine engine, Known
 
     public bool LogsOrigins => roles.Version >= ClusterVersion.WriteOrigins;
 
-    public bool IsLearner => engine.IsLearner && !Leader.IsOwn;
+    public bool IsLearner => engine.IsLearner && !Leader.IsLocal;
 
     public Leader Leader => known.Leader;
 
-    public bool IsLeaderAlive => Leader.IsOwn ? roles.Leading?.IsLeading is true : known.LastHeartbeat.IsWithin(times.ElectionTimeout / 2);
+    public bool IsLeaderAlive => Leader.IsLocal ? roles.Leading?.IsLeading is true : known.LastHeartbeat.IsWithin(times.ElectionTimeout / 2);
 
     public bool IsFailoverOverdue => !IsLeaderAlive && !known.LastAlive.IsWithin(times.FailoverTimeout);
 
@@ -46,7 +46,7 @@ internal sealed class ClusterLeadership(RoleLoop roles, ILogEngine engine, Known
 
     public void ReportUnreachable(Leader leader)
     {
-        if (ReferenceEquals(leader, Leader) && !leader.IsOwn)
+        if (ReferenceEquals(leader, Leader) && !leader.IsLocal)
         {
             known.LastHeartbeat.Forget();
         }
@@ -59,7 +59,7 @@ internal sealed class ClusterLeadership(RoleLoop roles, ILogEngine engine, Known
     public ValueTask WaitForRevision(StoreRevision revision, CancellationToken cancellationToken) => new(follower.Reached(state => state.Revision >= revision.Value, cancellationToken));
 
     /// <summary>Whether requests can be served under a leader: it sends heartbeats, and this member has all records from before its term.</summary>
-    public bool CanServe(Leader leader) => leader.IsOwn || (leader.Term > 0 && replica.State.LeaderId == leader.Id && IsLeaderAlive);
+    public bool CanServe(Leader leader) => leader.IsLocal || (leader.Term > 0 && replica.State.LeaderId == leader.Id && IsLeaderAlive);
 
     private async ValueTask<Leader> AwaitLeader(CancellationToken cancellationToken)
     {

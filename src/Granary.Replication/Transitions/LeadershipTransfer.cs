@@ -34,7 +34,7 @@ internal sealed class LeadershipTransfer(KnownLeader known, TimeSpan timeout)
     public async Task Run(ulong successor, CancellationToken cancellationToken)
     {
         var before = known.Leader;
-        EtcdException.ThrowIf(before.IsOwn ? null : EtcdError.NotLeader);
+        EtcdException.ThrowIf(before.IsLocal ? null : EtcdError.NotLeader);
         lock (_gate)
         {
             _requested.TrySetResult(successor);

@@ -14,7 +14,7 @@ internal sealed class ReplicatedLog(RoleLoop roles, Replica replica, Func<DiskCa
 
     public Task Failed => roles.Failed;
 
-    public string? Shortage => roles.Leading?.Shortage ?? (disk?.Invoke() ?? DiskCapacity.Writes).Shortage();
+    public string? NoSpaceReason => roles.Leading?.NoSpaceReason ?? (disk?.Invoke() ?? DiskCapacity.Writes).NoSpaceReason();
 
     public bool IsLeading => roles.Leading?.IsLeading is true;
 

@@ -180,7 +180,7 @@ public sealed partial class RoleLoop : IDisposable
         _transfer.BeginTerm();
         _known.End();
         _leading = log;
-        _known.Begin(term.Number, term.LeaderId, MemberId, "", isOwn: true);
+        _known.Begin(term.Number, term.LeaderId, MemberId, "", isLocal: true);
         _known.NotifyChanged();
         try
         {
@@ -218,7 +218,7 @@ public sealed partial class RoleLoop : IDisposable
         {
             if (log.IsLeading)
             {
-                _known.LastAlive.Note();
+                _known.LastAlive.Mark();
             }
         }
         while (Task.WaitAny(ends, (int)_times.HeartbeatInterval.TotalMilliseconds, _stopping.Token) < 0);

@@ -74,7 +74,7 @@ internal sealed class GuardedWriter(RemoteServer server)
         try
         {
             HasSent = true;
-            return (await server.Calls.Ask(UnaryMethods.Txn, txn, cancellationToken)).Succeeded;
+            return (await server.Calls.Invoke(UnaryMethods.Txn, txn, cancellationToken)).Succeeded;
         }
         catch (GranaryException exception) when (exception.Message == EtcdError.LeaseNotFound.Text
             || (changes.Length > 1 && (exception.Message == EtcdError.TooManyOps.Text || exception.Message == EtcdError.RequestTooLarge.Text)))

@@ -15,7 +15,7 @@ internal static class MembersStatus
     /// <summary>Returns the table, or null if the cluster has one member.</summary>
     public static async Task<Table?> Of(RemoteServer server, Func<string, EndpointOptions> optionsFor, CancellationToken cancellationToken)
     {
-        var members = (await server.Calls.Ask(UnaryMethods.MemberList, new MemberListRequest(), cancellationToken)).Members;
+        var members = (await server.Calls.Invoke(UnaryMethods.MemberList, new MemberListRequest(), cancellationToken)).Members;
         if (members.Count < 2)
         {
             return null;

@@ -41,7 +41,7 @@ internal sealed record Restore(string File, bool SkipHashCheck, bool AuthDisable
     {
         if (founder is not null)
         {
-            Founding.Found(RaftEngineSettings.Of(founder, directory.Raft, tls: null), store).GetAwaiter().GetResult();
+            Bootstrap.Found(RaftEngineSettings.Of(founder, directory.Raft, tls: null), store).GetAwaiter().GetResult();
         }
     }
 

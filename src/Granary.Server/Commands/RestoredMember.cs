@@ -56,9 +56,9 @@ internal sealed class RestoredMember
             InitialAdvertisePeerUrls = advertised.Split(',', StringSplitOptions.RemoveEmptyEntries | StringSplitOptions.TrimEntries),
             Raft = new RaftSettings { InitialCluster = parsed.GetValue(_cluster), Token = parsed.GetValue(_token) ?? InitialCluster.DefaultToken },
         };
-        if (RaftSettings.InitialClusterOf(member).ObjectionTo(name, RaftSettings.PeerUrlsOf(member)) is { } objection)
+        if (RaftSettings.InitialClusterOf(member).ErrorOf(name, RaftSettings.PeerUrlsOf(member)) is { } error)
         {
-            throw new SettingsException(objection);
+            throw new SettingsException(error);
         }
 
         if (parsed.GetValue(_walDirectory) is { } directory)

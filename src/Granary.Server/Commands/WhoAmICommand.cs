@@ -23,7 +23,7 @@ internal static class WhoAmICommand
 
     private static async Task<int> Show(RemoteServer server, bool asJson, CancellationToken cancellationToken)
     {
-        var identity = await server.Calls.Ask(Method, new WhoAmIRequest(), cancellationToken);
+        var identity = await server.Calls.Invoke(Method, new WhoAmIRequest(), cancellationToken);
         if (asJson)
         {
             Reports.PrintJson(identity);

@@ -19,7 +19,7 @@ internal static class CompactedRevision
     {
         try
         {
-            await server.Calls.Ask(UnaryMethods.Range, new RangeRequest { Key = AnyKey, Revision = 1 }, cancellationToken);
+            await server.Calls.Invoke(UnaryMethods.Range, new RangeRequest { Key = AnyKey, Revision = 1 }, cancellationToken);
             return -1;
         }
         catch (CompactedException)

@@ -64,6 +64,6 @@ internal sealed class DirectoryImport(RemoteServer from, NewDataDirectory made, 
     }
 
     private async Task<bool> HasUsersOrRoles(CancellationToken cancellationToken) =>
-        (await from.Calls.Ask(UnaryMethods.UserList, new AuthUserListRequest(), cancellationToken)).Users.Count > 0
-        || (await from.Calls.Ask(UnaryMethods.RoleList, new AuthRoleListRequest(), cancellationToken)).Roles.Count > 0;
+        (await from.Calls.Invoke(UnaryMethods.UserList, new AuthUserListRequest(), cancellationToken)).Users.Count > 0
+        || (await from.Calls.Invoke(UnaryMethods.RoleList, new AuthRoleListRequest(), cancellationToken)).Roles.Count > 0;
 }

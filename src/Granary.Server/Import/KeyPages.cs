@@ -35,7 +35,7 @@ internal sealed class KeyPages(RemoteServer server, KeyRange? keys = null)
     /// <summary>Returns the server's current revision and its number of keys.</summary>
     public static async Task<(long Revision, long Count)> Count(RemoteServer server, CancellationToken cancellationToken)
     {
-        var response = await server.Calls.Ask(
+        var response = await server.Calls.Invoke(
             UnaryMethods.Range, new RangeRequest { Key = All, RangeEnd = All, CountOnly = true }, cancellationToken);
         return (response.Header.Revision, response.Count);
     }
@@ -57,7 +57,7 @@ internal sealed class KeyPages(RemoteServer server, KeyRange? keys = null)
     {
         var limit = _limit;
         _limit = Math.Max(MinKeyValues, limit / 4);
-        var page = await server.Calls.Ask(
+        var page = await server.Calls.Invoke(
             UnaryMethods.Range, new RangeRequest { Key = First, RangeEnd = keys?.End ?? All, Limit = limit, Revision = revision }, cancellationToken);
         IsAtEnd = !page.More;
         if (page.Kvs.Count > 0)

@@ -25,7 +25,7 @@ internal sealed class LeaseTimes(RemoteServer source, OutageRetries retries)
             async (id, stop) =>
             {
                 var lease = await retries.Run(
-                    () => source.Calls.Ask(UnaryMethods.LeaseTimeToLive, new LeaseTimeToLiveRequest { ID = id }, stop), stop);
+                    () => source.Calls.Invoke(UnaryMethods.LeaseTimeToLive, new LeaseTimeToLiveRequest { ID = id }, stop), stop);
                 if (lease.GrantedTTL == 0)
                 {
                     Interlocked.Exchange(ref isGone, 1);

@@ -60,7 +60,7 @@ internal sealed class StateCopy
     {
         await FetchKeyValues(compacted, _progress.Begin("fetching keys", count), cancellationToken);
         var (revision, leases) = await FetchLeases(history, cancellationToken);
-        var alarms = await Try(async () => (await _source.Calls.Ask(UnaryMethods.Alarm, new AlarmRequest(), cancellationToken)).Alarms, cancellationToken);
+        var alarms = await Try(async () => (await _source.Calls.Invoke(UnaryMethods.Alarm, new AlarmRequest(), cancellationToken)).Alarms, cancellationToken);
         var authRevision = await Try(() => FindAuthRevision(cancellationToken), cancellationToken);
         return stop => _load.Complete(revision, leases, alarms, authRevision, bytes => _progress.Begin("loading changes", bytes), stop);
     }
@@ -106,7 +106,7 @@ internal sealed class StateCopy
     private async Task<(long Revision, Dictionary<long, long> Leases)> FetchLeases(HistoryFetch history, CancellationToken cancellationToken)
     {
         history.TakeLeases();
-        var listed = await Try(async () => (await _source.Calls.Ask(UnaryMethods.LeaseLeases, new LeaseLeasesRequest(), cancellationToken)).Leases, cancellationToken);
+        var listed = await Try(async () => (await _source.Calls.Invoke(UnaryMethods.LeaseLeases, new LeaseLeasesRequest(), cancellationToken)).Leases, cancellationToken);
         var leases = new LeaseTimes(_source, _retries);
         await leases.Fetch(listed.Select(static lease => lease.ID), cancellationToken);
         while (true)
@@ -126,7 +126,7 @@ internal sealed class StateCopy
     {
         try
         {
-            return (await _source.Calls.Ask(UnaryMethods.AuthStatus, new AuthStatusRequest(), cancellationToken)).AuthRevision;
+            return (await _source.Calls.Invoke(UnaryMethods.AuthStatus, new AuthStatusRequest(), cancellationToken)).AuthRevision;
         }
         catch (GranaryException exception) when (exception.StatusCode == StatusCode.Unimplemented)
         {

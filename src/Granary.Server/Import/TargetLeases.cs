@@ -43,7 +43,7 @@ internal sealed class TargetLeases(RemoteServer source, RemoteServer target, Tim
         var isGranted = true;
         try
         {
-            await target.Calls.Ask(UnaryMethods.LeaseGrant, new LeaseGrantRequest { ID = id, TTL = ttl }, cancellationToken);
+            await target.Calls.Invoke(UnaryMethods.LeaseGrant, new LeaseGrantRequest { ID = id, TTL = ttl }, cancellationToken);
         }
         catch (GranaryException exception) when (exception.StatusCode == StatusCode.FailedPrecondition)
         {
@@ -57,7 +57,7 @@ internal sealed class TargetLeases(RemoteServer source, RemoteServer target, Tim
 
     /// <summary>Returns the TTL in seconds that the source granted, or 0 if it no longer has the lease.</summary>
     public async Task<long> SourceTtl(long id, CancellationToken cancellationToken) =>
-        (await source.Calls.Ask(UnaryMethods.LeaseTimeToLive, new LeaseTimeToLiveRequest { ID = id }, cancellationToken)).GrantedTTL;
+        (await source.Calls.Invoke(UnaryMethods.LeaseTimeToLive, new LeaseTimeToLiveRequest { ID = id }, cancellationToken)).GrantedTTL;
 
     /// <summary>Renews the leases every second until it is canceled, and revokes those that the source no longer has.</summary>
     /// <param name="expired">Called when a lease has expired in the target but not in the source. The target has then deleted its keys.</param>
@@ -87,7 +87,7 @@ internal sealed class TargetLeases(RemoteServer source, RemoteServer target, Tim
     {
         // Copied before the source is read, so that a lease that is granted meanwhile is not revoked.
         var inTarget = _leases.Keys.ToArray();
-        var inSource = (await source.Calls.Ask(UnaryMethods.LeaseLeases, new LeaseLeasesRequest(), cancellationToken)).Leases.Select(static lease => lease.ID).ToHashSet();
+        var inSource = (await source.Calls.Invoke(UnaryMethods.LeaseLeases, new LeaseLeasesRequest(), cancellationToken)).Leases.Select(static lease => lease.ID).ToHashSet();
         foreach (var id in inTarget.Where(id => !inSource.Contains(id)))
         {
             await Revoke(id, cancellationToken);
@@ -126,7 +126,7 @@ internal sealed class TargetLeases(RemoteServer source, RemoteServer target, Tim
         _leases.TryRemove(id, out _);
         try
         {
-            await target.Calls.Ask(UnaryMethods.LeaseRevoke, new LeaseRevokeRequest { ID = id }, cancellationToken);
+            await target.Calls.Invoke(UnaryMethods.LeaseRevoke, new LeaseRevokeRequest { ID = id }, cancellationToken);
         }
         catch (GranaryException exception) when (exception.StatusCode == StatusCode.NotFound)
         {

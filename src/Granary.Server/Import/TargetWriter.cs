@@ -46,7 +46,7 @@ internal sealed class TargetWriter(RemoteServer target, TargetLeases leases)
         {
             try
             {
-                await target.Calls.Ask(UnaryMethods.Txn, _txn, cancellationToken);
+                await target.Calls.Invoke(UnaryMethods.Txn, _txn, cancellationToken);
                 Clear();
             }
             catch (GranaryException exception) when (exception.StatusCode == StatusCode.NotFound)

@@ -117,9 +117,9 @@ internal sealed class EventScan(TemporarySpace space, int spoolBytes) : IDisposa
             }
 
             var entry = HistoryEntry.Read(history.Value);
-            if (!entry.Pair.IsEmpty && entry.End > compactedRevision)
+            if (!entry.KeyValue.IsEmpty && entry.End > compactedRevision)
             {
-                _superseded.Add(HistoryKey.Key(history.Key), entry.Pair);
+                _superseded.Add(HistoryKey.Key(history.Key), entry.KeyValue);
                 added++;
             }
         }

@@ -52,9 +52,9 @@ public sealed class PhysicalCompaction(Replica replica, int eventsPerStep)
         }
 
         // An unfinished bulk deletion cannot be compacted, but earlier revisions can. On a full disk, the deletion may be waiting for that space.
-        if (view.State.Deferred.Count > 0 && view.State.Deferred[0].Revision <= target)
+        if (view.State.BulkDeletions.Count > 0 && view.State.BulkDeletions[0].Revision <= target)
         {
-            target = view.State.Deferred[0].Revision - 1;
+            target = view.State.BulkDeletions[0].Revision - 1;
             if (DoneRevision >= target)
             {
                 return false;
@@ -95,7 +95,7 @@ public sealed class PhysicalCompaction(Replica replica, int eventsPerStep)
         }
 
         var done = count <= eventsPerStep;
-        var position = done ? new EventPosition(target) : EventPosition.Behind(last!.Value);
+        var position = done ? new EventPosition(target) : EventPosition.After(last!.Value);
 
         // The events of the compacted revision itself stay: a watch may still start there.
         var end = Math.Min(position.Revision, target);

@@ -82,7 +82,7 @@ public sealed class Replica : IDisposable
         get
         {
             var state = State;
-            var hasCompactedDeletion = state.Deferred.Count > 0 && state.Deferred[0].Revision <= state.CompactedRevision;
+            var hasCompactedDeletion = state.BulkDeletions.Count > 0 && state.BulkDeletions[0].Revision <= state.CompactedRevision;
             if (hasCompactedDeletion || _content.SharesStore || Sizes.RetainedBytes is not { } retained)
             {
                 return null;
@@ -105,16 +105,16 @@ public sealed class Replica : IDisposable
     public bool HasUnpublished => !_staged.IsTorn && _staged.State.AppliedIndex != State.AppliedIndex;
 
     /// <summary>Whether there is an unfinished bulk deletion.</summary>
-    public bool HasDeferred => _cleanup.Count > 0;
+    public bool HasBulkDeletions => _cleanup.Count > 0;
 
-    /// <summary>Whether there is an unfinished bulk deletion and disk space for its history, so that <see cref="ApplyDeferred"/> can continue it.</summary>
-    public bool CanApplyDeferred => HasDeferred && (!_cleanup.WritesHistory() || HasSpaceForHistory?.Invoke() != false);
+    /// <summary>Whether there is an unfinished bulk deletion and disk space for its history, so that <see cref="CleanUpBulkDeletion"/> can continue it.</summary>
+    public bool CanCleanUpBulkDeletion => HasBulkDeletions && (!_cleanup.WritesHistory() || HasSpaceForHistory?.Invoke() != false);
 
-    /// <summary>How many times to call <see cref="ApplyDeferred"/> between two groups of commits, so that commits cannot outpace it indefinitely.</summary>
-    public int DeferredSteps => _cleanup.StepsPerGroup;
+    /// <summary>How many times to call <see cref="CleanUpBulkDeletion"/> between two groups of commits, so that commits cannot outpace it indefinitely.</summary>
+    public int BulkDeletionSteps => _cleanup.StepsPerGroup;
 
     /// <summary>Whether a bulk deletion is waiting for disk space. It cannot finish until space is available or its history is compacted.</summary>
-    public bool IsDeferredHeldUp => State.Deferred.Count > 0 && HasSpaceForHistory?.Invoke() == false;
+    public bool IsBulkDeletionBlocked => State.BulkDeletions.Count > 0 && HasSpaceForHistory?.Invoke() == false;
 
     /// <summary>The store, which is incomplete during <see cref="Replace"/>. Read it through a <see cref="View()"/>.</summary>
     public IStore Store => _store;
@@ -141,7 +141,7 @@ public sealed class Replica : IDisposable
         {
             var revision = _staged.State.Revision;
             Apply(index, origins.Content, retry);
-            InFlight.Note(origins.Origins, index, revision);
+            InFlight.RecordOrigins(origins.Origins, index, revision);
             return;
         }
 
@@ -156,7 +156,7 @@ public sealed class Replica : IDisposable
             Publish(retry);
         }
 
-        if (HasDeferred && record is CommitsRecord { HasBulkDeletion: true })
+        if (HasBulkDeletions && record is CommitsRecord { HasBulkDeletion: true })
         {
             FinishExcessDeletions(retry);
         }
@@ -170,7 +170,7 @@ public sealed class Replica : IDisposable
     /// writes the step, and must be called before anything else is applied.
     /// </summary>
     /// <param name="maxChanges">The maximum number of keys, at least 1. Fewer are removed if their values are large.</param>
-    public void ApplyDeferred(int maxChanges = DeletionCleanup.ChangesPerStep)
+    public void CleanUpBulkDeletion(int maxChanges = DeletionCleanup.ChangesPerStep)
     {
         ArgumentOutOfRangeException.ThrowIfLessThan(maxChanges, 1);
         using var view = View();
@@ -254,7 +254,7 @@ public sealed class Replica : IDisposable
     public Task WaitForSpace() => _waiters.WaitForCapacity();
 
     /// <inheritdoc cref="CleanupWaiters.Stop"/>
-    public void StopDeferred(Exception reason) => _waiters.Stop(reason);
+    public void StopBulkDeletions(Exception reason) => _waiters.Stop(reason);
 
     /// <summary>Publishes the same state from a new snapshot, so that the old snapshot no longer pins removed data.</summary>
     public void Refresh()
@@ -385,9 +385,9 @@ public sealed class Replica : IDisposable
         }
 
         Publish(retry);
-        while (_cleanup.Count >= limit && CanApplyDeferred)
+        while (_cleanup.Count >= limit && CanCleanUpBulkDeletion)
         {
-            ApplyDeferred();
+            CleanUpBulkDeletion();
             Publish(retry);
         }
     }

@@ -79,14 +79,14 @@ public sealed class ReplicaCheck
         {
             Keys++;
             var latest = LatestEntry.Read(cursor.Value);
-            var keyValue = KeyValueCodec.Read(latest.Pair, ByteString.Empty, withValue: false);
+            var keyValue = KeyValueCodec.Read(latest.KeyValue, ByteString.Empty, withValue: false);
             if (keyValue.ModRevision > State.Revision || keyValue.CreateRevision <= 0 || keyValue.CreateRevision > keyValue.ModRevision || keyValue.Version <= 0)
             {
                 Find(Family.Latest, cursor.Key, $"created at {keyValue.CreateRevision}, changed at {keyValue.ModRevision}, version {keyValue.Version}, in a store of revision {State.Revision}");
             }
 
             _keyValuesWithEvents += keyValue.ModRevision > State.CompactedRevision ? 1 : 0;
-            CountPast(latest.VersionChain, KeyValueCodec.ReadRevisions(latest.Pair));
+            CountPast(latest.VersionChain, KeyValueCodec.ReadRevisions(latest.KeyValue));
             if (keyValue.Lease != 0 && !IsLeaving(cursor.Key, keyValue))
             {
                 _attachedKeyValues++;
@@ -123,7 +123,7 @@ public sealed class ReplicaCheck
             {
                 Find(Family.History, HistoryKey.Key(cursor.Key), $"the version chain stored for revision {modRevision} starts at {oldest}");
             }
-            else if (!entry.Pair.IsEmpty && KeyValueCodec.ReadModRevision(entry.Pair) is var stored && stored != newest)
+            else if (!entry.KeyValue.IsEmpty && KeyValueCodec.ReadModRevision(entry.KeyValue) is var stored && stored != newest)
             {
                 Find(Family.History, HistoryKey.Key(cursor.Key), $"the version stored for revision {newest} has mod revision {stored}");
             }
@@ -158,7 +158,7 @@ public sealed class ReplicaCheck
         long entries = 0;
 
         // A bulk deletion may have moved versions whose events are not stored yet.
-        foreach (var deletion in State.Deferred)
+        foreach (var deletion in State.BulkDeletions)
         {
             var moved = deletion.Revision > State.CompactedRevision ? deletion.Moved.Count : 0;
             ends += moved;
@@ -299,7 +299,7 @@ public sealed class ReplicaCheck
 
     /// <summary>Whether a bulk deletion has deleted a version, but has not removed it from the store yet.</summary>
     private bool IsLeaving(ReadOnlySpan<byte> key, KeyValue keyValue) =>
-        DeferredBulkDeletion.Find(State.Deferred, key, keyValue.ModRevision, keyValue.Lease) >= 0;
+        DeferredBulkDeletion.Find(State.BulkDeletions, key, keyValue.ModRevision, keyValue.Lease) >= 0;
 
     private bool Has(Family family, ReadOnlySpan<byte> key) => _snapshot.Read(family, key, 0, static (_, _) => string.Empty) is not null;
 

@@ -96,10 +96,10 @@ public interface IStoreCursor : IDisposable
     bool Seek(ReadOnlySpan<byte> key);
 
     /// <summary>Like <see cref="MoveNext"/>, but pauses after skipping many tombstones. The next call resumes from there.</summary>
-    CursorMove TryMoveNext() => MoveNext() ? CursorMove.Pair : CursorMove.End;
+    CursorMove TryMoveNext() => MoveNext() ? CursorMove.KeyValue : CursorMove.End;
 
     /// <summary>Like <see cref="Seek"/>, but may pause; <see cref="TryMoveNext"/> then resumes the seek.</summary>
-    CursorMove TrySeek(ReadOnlySpan<byte> key) => Seek(key) ? CursorMove.Pair : CursorMove.End;
+    CursorMove TrySeek(ReadOnlySpan<byte> key) => Seek(key) ? CursorMove.KeyValue : CursorMove.End;
 
     /// <summary>Like <see cref="MoveNext"/>, but can be canceled while it skips tombstones.</summary>
     /// <exception cref="OperationCanceledException">The token was canceled.</exception>
@@ -111,6 +111,6 @@ public interface IStoreCursor : IDisposable
             cancellationToken.ThrowIfCancellationRequested();
         }
 
-        return move == CursorMove.Pair;
+        return move == CursorMove.KeyValue;
     }
 }

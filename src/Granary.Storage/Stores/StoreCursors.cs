@@ -12,6 +12,6 @@ internal static class StoreCursors
             move = cursor.TryMoveNext();
         }
 
-        return move == CursorMove.Pair;
+        return move == CursorMove.KeyValue;
     }
 }

@@ -128,7 +128,7 @@ internal sealed class CatchUpPass(PassLimits limits)
             var bytes = AddToParts(view, change);
             ofPass = ofPass.WithChange(bytes);
             ofRevision = ofRevision.WithChange(bytes);
-            position = EventPosition.Behind(change);
+            position = EventPosition.After(change);
         }
 
         CompleteAll(new EventPosition(view.Revision + 1), view.Revision);

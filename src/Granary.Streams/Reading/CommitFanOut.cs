@@ -110,7 +110,7 @@ internal sealed partial class CommitFanOut : FanOut, ICommitFilter, IDisposable
 
         for (var i = commits.Count - 1; i >= 0; i--)
         {
-            var isReserved = commits[i].Effects is [var first, ..] && ReservedKeys.Contains(first.Pair.Key);
+            var isReserved = commits[i].Effects is [var first, ..] && ReservedKeys.Contains(first.KeyValue.Key);
             if (!isReserved)
             {
                 _lastUserRevision = commits[i].Revision;

@@ -30,7 +30,7 @@ internal static class FeedCommits
     private static Commit ToCommit(AppliedCommit applied)
     {
         var trace = TraceParent(applied.Span);
-        if (!applied.IsListed)
+        if (!applied.HasEvents)
         {
             return new Commit(applied.Revision, [], trace, ChangedRanges(applied));
         }
@@ -50,7 +50,7 @@ internal static class FeedCommits
         for (var i = 0; i < ranges.Length; i++)
         {
             var effect = applied.Effects[i];
-            var keys = effect.Bulk?.Within ?? new KeyRange(effect.Pair.Key, ByteString.Empty);
+            var keys = effect.Bulk?.Within ?? new KeyRange(effect.KeyValue.Key, ByteString.Empty);
             ranges[i] = new CommitRange(keys.Start, keys.End);
         }
 

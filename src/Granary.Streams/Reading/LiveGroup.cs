@@ -36,14 +36,14 @@ internal sealed class LiveGroup
     /// <summary>Returns false if a commit has certainly changed no key of any cursor.</summary>
     public bool MayMatch(AppliedCommit commit)
     {
-        if (!commit.IsListed || commit.Effects.Count > MaxChangesToCheck)
+        if (!commit.HasEvents || commit.Effects.Count > MaxChangesToCheck)
         {
             return true;
         }
 
         for (var sub = 0; sub < commit.Effects.Count; sub++)
         {
-            if (_index.Contains(commit.Effects[sub].Pair.Key))
+            if (_index.Contains(commit.Effects[sub].KeyValue.Key))
             {
                 return true;
             }

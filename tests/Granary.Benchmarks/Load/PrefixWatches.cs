@@ -73,7 +73,7 @@ internal sealed class PrefixWatches : IAsyncDisposable
     {
         var stream = connection.Watch.Watch(cancellationToken: _ending.Token);
         _streams.Add(stream);
-        var create = new WatchCreateRequest { Key = prefix, RangeEnd = Behind(prefix), PrevKv = true };
+        var create = new WatchCreateRequest { Key = prefix, RangeEnd = After(prefix), PrevKv = true };
         await stream.RequestStream.WriteAsync(new WatchRequest { CreateRequest = create }, cancellationToken);
         if (!await stream.ResponseStream.MoveNext(cancellationToken) || !stream.ResponseStream.Current.Created)
         {
@@ -106,5 +106,5 @@ internal sealed class PrefixWatches : IAsyncDisposable
     }
 
     // No prefix of a key space ends in 0xFF.
-    private static ByteString Behind(ByteString prefix) => ByteString.CopyFrom([.. prefix.Span[..^1], (byte)(prefix[^1] + 1)]);
+    private static ByteString After(ByteString prefix) => ByteString.CopyFrom([.. prefix.Span[..^1], (byte)(prefix[^1] + 1)]);
 }

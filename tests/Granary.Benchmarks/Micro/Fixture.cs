@@ -26,7 +26,7 @@ internal sealed class Fixture : IDisposable
     public Fixture(StoreKind kind)
     {
         var options = new RocksStoreOptions { Directory = _directory.FullName, MemoryBytes = RocksStoreOptions.DefaultMemoryBytes };
-        IStore store = kind == StoreKind.Memory ? new MemoryStore() : new LaggingStore(new RocksStore(options), options.TableBytes);
+        IStore store = kind == StoreKind.Memory ? new MemoryStore() : new WriteBufferStore(new RocksStore(options), options.TableBytes);
         Replica = new Replica(store);
         Replica.Apply(++_index, new TermRecord(1, 1, 1, 1, RangeMap.SplitAt([])));
         Replica.Publish();

@@ -54,7 +54,7 @@ internal sealed record MethodProfile(string Name, int CodeBytes, IReadOnlyList<P
         // Delegate targets and argument values are omitted, as is the count that precedes them.
         var kept = all.Where((probe, i) => probe.Kind is ProbeKind.Edge or ProbeKind.Types
             || (probe.Kind is ProbeKind.Calls && all.ElementAtOrDefault(i + 1)?.Kind is ProbeKind.Types));
-        return new MethodProfile(Behind("MethodName: ", parts[0], '\n'), Convert.ToInt32(Behind("ilSize ", parts[0], ' '), 16), [.. kept]);
+        return new MethodProfile(After("MethodName: ", parts[0], '\n'), Convert.ToInt32(After("ilSize ", parts[0], ' '), 16), [.. kept]);
     }
 
     private static Probe ReadProbe(string text)
@@ -64,14 +64,14 @@ internal sealed record MethodProfile(string Name, int CodeBytes, IReadOnlyList<P
         return probe.Kind switch
         {
             ProbeKind.Edge or ProbeKind.Calls => probe with { Count = long.Parse(lines[1], CultureInfo.InvariantCulture) },
-            ProbeKind.Types => probe with { Types = [.. lines[1..].Select(static line => Behind("TypeHandle: ", line, '\n'))] },
+            ProbeKind.Types => probe with { Types = [.. lines[1..].Select(static line => After("TypeHandle: ", line, '\n'))] },
             _ => probe,
         };
 
         // The runtime prints a signed number as unsigned.
-        int Number(string label) => (int)uint.Parse(Behind(label, lines[0], ' '), CultureInfo.InvariantCulture);
+        int Number(string label) => (int)uint.Parse(After(label, lines[0], ' '), CultureInfo.InvariantCulture);
     }
 
-    private static string Behind(string label, string text, char end) =>
+    private static string After(string label, string text, char end) =>
         text.Split(label, 2) is [_, var rest] ? rest.Split(end, 2)[0] : throw new FormatException($"The runtime's profile lacks '{label}' in: {text}");
 }

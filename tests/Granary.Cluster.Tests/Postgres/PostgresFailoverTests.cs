@@ -293,18 +293,18 @@ public sealed class PostgresFailoverTests : PostgresTest
         Signals.Send(stopped.ProcessId, Signals.StandStill);
 
         // These calls wait in the paused process, which reads them when it resumes.
-        var early = Enumerable.Range(0, 20).Select(_ => Ask(stopped)).ToList();
+        var early = Enumerable.Range(0, 20).Select(_ => Invoke(stopped)).ToList();
         await Leads(other);
         await Put(other, "a", "new");
-        var late = Enumerable.Range(0, 20).Select(_ => Ask(stopped)).ToList();
+        var late = Enumerable.Range(0, 20).Select(_ => Invoke(stopped)).ToList();
         Signals.Send(stopped.ProcessId, Signals.Continue);
 
         Assert.All(await Task.WhenAll(early), static value => Assert.True(value is null or "old" or "new", value));
         Assert.All(await Task.WhenAll(late), static value => Assert.True(value is null or "new", value));
         Assert.Equal("new", (await Get(other, "a"))!.Value.ToStringUtf8());
-        await Eventually.Holds("it follows", async () => await Ask(stopped) == "new", Generous, Stop);
+        await Eventually.Holds("it follows", async () => await Invoke(stopped) == "new", Generous, Stop);
 
-        static async Task<string?> Ask(Server server)
+        static async Task<string?> Invoke(Server server)
         {
             try
             {

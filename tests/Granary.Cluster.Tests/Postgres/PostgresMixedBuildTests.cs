@@ -42,7 +42,7 @@ public sealed class PostgresMixedBuildTests : PostgresTest
             "the dashboard knows both silos",
             async () =>
             {
-                using var counters = JsonDocument.Parse((await Ask(servers[0], "DashboardCounters")).Text);
+                using var counters = JsonDocument.Parse((await Invoke(servers[0], "DashboardCounters")).Text);
                 silos = [.. counters.RootElement.GetProperty("hosts").EnumerateArray().Select(static host => host.GetProperty("siloAddress").GetString()!)];
                 return silos.Count == 2;
             },
@@ -73,7 +73,7 @@ public sealed class PostgresMixedBuildTests : PostgresTest
                         return false;
                     }
 
-                    var answers = await Task.WhenAll(servers.Select(server => Ask(server, route)));
+                    var answers = await Task.WhenAll(servers.Select(server => Invoke(server, route)));
                     Assert.All(answers, answer => Assert.Equal((route, HttpStatusCode.OK), (route, answer.Status)));
                     return Members(answers[0].Text).SetEquals(Members(answers[1].Text));
                 },
@@ -81,7 +81,7 @@ public sealed class PostgresMixedBuildTests : PostgresTest
                 Stop);
         }
 
-        async Task<(HttpStatusCode Status, string Text)> Ask(Server server, string route)
+        async Task<(HttpStatusCode Status, string Text)> Invoke(Server server, string route)
         {
             using var answer = await http.GetAsync($"{server.Address}/console/grains/{route}", Stop);
             return (answer.StatusCode, await answer.Content.ReadAsStringAsync(Stop));

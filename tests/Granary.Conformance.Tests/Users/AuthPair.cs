@@ -19,8 +19,8 @@ public class AuthPair() : Pair("--bcrypt-cost=4")
         var (etcd, subject) = user is null ? (null, null)
             : Tokens.TryGetValue(user, out var tokens) ? (tokens.Etcd, tokens.Subject)
             : (user, user);
-        var ofEtcd = Calls.Ask(Etcd, request, cancellationToken, Headers(etcd));
-        var ofSubject = Calls.Ask(Subject, request, cancellationToken, Headers(subject));
+        var ofEtcd = Calls.Invoke(Etcd, request, cancellationToken, Headers(etcd));
+        var ofSubject = Calls.Invoke(Subject, request, cancellationToken, Headers(subject));
         return (await ofEtcd, await ofSubject);
     }
 

@@ -21,8 +21,8 @@ public sealed class ExternalAuthPair : AuthPair
             Tokens[user] = (Tokens[user].Etcd, parts[0] == "oidc" ? Issuer.Token(parts[2]) : Issuer.Token("root", "other", parts[2]));
 
             // Keeps the auth revisions equal.
-            await Calls.Ask(Etcd, AuthTest.AddRole("filler"), cancellationToken, Headers(Tokens["root"].Etcd));
-            await Calls.Ask(Etcd, new AuthRoleDeleteRequest { Role = "filler" }, cancellationToken, Headers(Tokens["root"].Etcd));
+            await Calls.Invoke(Etcd, AuthTest.AddRole("filler"), cancellationToken, Headers(Tokens["root"].Etcd));
+            await Calls.Invoke(Etcd, new AuthRoleDeleteRequest { Role = "filler" }, cancellationToken, Headers(Tokens["root"].Etcd));
         }
 
         // Unlike a user, an identity without any role may not even grant a lease.
@@ -30,6 +30,6 @@ public sealed class ExternalAuthPair : AuthPair
         await AskAs("root", AuthTest.GrantRole(user, "empty"), cancellationToken);
 
         async Task ChangeSubject(IMessage request) =>
-            Assert.NotNull((await Calls.Ask(Subject, request, cancellationToken, Headers(Tokens["root"].Subject))).Message);
+            Assert.NotNull((await Calls.Invoke(Subject, request, cancellationToken, Headers(Tokens["root"].Subject))).Message);
     }
 }

@@ -45,7 +45,7 @@ public sealed class JwtTests : IDisposable
         var root = new[] { await Token(etcd, "root"), await Token(granary, "root") };
         foreach (var server in (Server[])[etcd, granary])
         {
-            Assert.NotNull((await Calls.Ask(server, new AuthRoleAddRequest { Name = "new" }, Stop, Headers(root[0]))).Message);
+            Assert.NotNull((await Calls.Invoke(server, new AuthRoleAddRequest { Name = "new" }, Stop, Headers(root[0]))).Message);
         }
 
         await Same(
@@ -59,8 +59,8 @@ public sealed class JwtTests : IDisposable
             {
                 foreach (var token in given)
                 {
-                    var expected = await Calls.Ask(etcd, request, Stop, Headers(token));
-                    var actual = await Calls.Ask(granary, request, Stop, Headers(token));
+                    var expected = await Calls.Invoke(etcd, request, Stop, Headers(token));
+                    var actual = await Calls.Invoke(granary, request, Stop, Headers(token));
                     Assert.Equal($"{Rendering.Of(request)} by {token[..8]}: {expected}", $"{Rendering.Of(request)} by {token[..8]}: {actual}");
                 }
             }
@@ -109,7 +109,7 @@ public sealed class JwtTests : IDisposable
 
         async Task<StatusCode?> Error(string given)
         {
-            var answer = await Calls.Ask(server, Range("a"), Stop, Headers(given));
+            var answer = await Calls.Invoke(server, Range("a"), Stop, Headers(given));
             return answer.Message is null ? answer.Code : null;
         }
     }
@@ -120,13 +120,13 @@ public sealed class JwtTests : IDisposable
         var (publicKey, privateKey) = Keys("ES256", "keys");
         await using var server = await Started(Subject.Product, $"--auth-token=jwt,pub-key={publicKey},priv-key={privateKey},sign-method=ES256,ttl=15s");
         var token = await Token(server, "ann");
-        Assert.NotNull((await Calls.Ask(server, Range("a"), Stop, Headers(token))).Message);
+        Assert.NotNull((await Calls.Invoke(server, Range("a"), Stop, Headers(token))).Message);
         await Eventually.Holds(
             "the token has ended",
-            async () => (await Calls.Ask(server, Range("a"), Stop, Headers(token))).Code == StatusCode.Unauthenticated,
+            async () => (await Calls.Invoke(server, Range("a"), Stop, Headers(token))).Code == StatusCode.Unauthenticated,
             TimeSpan.FromSeconds(60),
             Stop);
-        Assert.NotNull((await Calls.Ask(server, Range("a"), Stop, Headers(await Token(server, "ann")))).Message);
+        Assert.NotNull((await Calls.Invoke(server, Range("a"), Stop, Headers(await Token(server, "ann")))).Message);
     }
 
     [Fact]
@@ -135,9 +135,9 @@ public sealed class JwtTests : IDisposable
         var (publicKey, privateKey) = Keys("RS256", "keys");
         await using var signing = await Started(Product.Granary, Flags("RS256", publicKey, privateKey));
         await using var verifying = await Started(Product.Granary, $"--auth-token=jwt,pub-key={publicKey},sign-method=RS256");
-        var refused = await Calls.Ask(verifying, new AuthenticateRequest { Name = "ann", Password = "a" }, Stop);
+        var refused = await Calls.Invoke(verifying, new AuthenticateRequest { Name = "ann", Password = "a" }, Stop);
         Assert.Equal((StatusCode.Unknown, "auth: token signing attempted with verify-only key"), (refused.Code, refused.Text));
-        Assert.NotNull((await Calls.Ask(verifying, Range("a"), Stop, Headers(await Token(signing, "ann")))).Message);
+        Assert.NotNull((await Calls.Invoke(verifying, Range("a"), Stop, Headers(await Token(signing, "ann")))).Message);
     }
 
     [Theory]
@@ -181,7 +181,7 @@ public sealed class JwtTests : IDisposable
                 AuthTest.Grant("r", Readwrite, "a"), AuthTest.GrantRole("ann", "r"), new AuthEnableRequest(),
             ])
         {
-            Assert.NotNull((await Calls.Ask(server, request, Stop)).Message);
+            Assert.NotNull((await Calls.Invoke(server, request, Stop)).Message);
         }
 
         return server;
@@ -189,7 +189,7 @@ public sealed class JwtTests : IDisposable
 
     private static async Task<string> Token(Server server, string user)
     {
-        var answer = await Calls.Ask(server, new AuthenticateRequest { Name = user, Password = user == "ann" ? "a" : user }, Stop);
+        var answer = await Calls.Invoke(server, new AuthenticateRequest { Name = user, Password = user == "ann" ? "a" : user }, Stop);
         return Assert.IsType<AuthenticateResponse>(answer.Message).Token;
     }
 

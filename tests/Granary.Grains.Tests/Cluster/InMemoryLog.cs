@@ -23,7 +23,7 @@ internal sealed class InMemoryLog(params Replica[] replicas) : ICommitLog
 
     public Task Failed { get; } = new TaskCompletionSource().Task;
 
-    public string? Shortage => null;
+    public string? NoSpaceReason => null;
 
     public bool IsLeading => _logs.Length > 0;
 

@@ -110,5 +110,5 @@ internal sealed class TwoSilos : IAsyncDisposable
     }
 
     private InProcessSiloHandle Silo(bool isLeader) =>
-        _cluster.Silos.Single(silo => silo.ServiceProvider.GetRequiredService<ILeadership>().Leader.IsOwn == isLeader);
+        _cluster.Silos.Single(silo => silo.ServiceProvider.GetRequiredService<ILeadership>().Leader.IsLocal == isLeader);
 }

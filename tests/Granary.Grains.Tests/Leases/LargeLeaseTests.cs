@@ -26,13 +26,13 @@ public sealed class LargeLeaseTests
 
         store.Write(txn);
         store.Write(new DeleteRangeRequest { Key = Key(0), RangeEnd = Key(99_999) });
-        Assert.True(store.Replica.HasDeferred);
+        Assert.True(store.Replica.HasBulkDeletions);
 
         using var view = store.Replica.View();
         Assert.Equal(0, view.CountAttached(7, Stop).Count);
         var revoke = new LeaseRevokeRequest { ID = 7 };
-        Assert.Throws<BulkDeletionException>(() => new BatchEvaluation(view, evaluatesLarge: false).Revoke(revoke, Stop));
-        var beside = new BatchEvaluation(view, evaluatesLarge: true);
+        Assert.Throws<BulkDeletionException>(() => new BatchEvaluation(view, evaluatesBulk: false).Revoke(revoke, Stop));
+        var beside = new BatchEvaluation(view, evaluatesBulk: true);
         beside.Revoke(revoke, Stop);
         Assert.Empty(beside.Commits);
         Assert.Equal((7, 0), (Assert.Single(beside.LeaseChanges).Id, beside.LeaseChanges[0].TtlSeconds));
@@ -49,7 +49,7 @@ public sealed class LargeLeaseTests
         }
 
         using var view = store.Replica.View();
-        var evaluation = new BatchEvaluation(view, evaluatesLarge: true, listedDeletions: 100);
+        var evaluation = new BatchEvaluation(view, evaluatesBulk: true, listedDeletions: 100);
         evaluation.Revoke(new LeaseRevokeRequest { ID = 7 }, Stop);
         var bulk = Assert.Single(Assert.Single(evaluation.Commits)).Bulk!;
         Assert.Equal((400, new KeyRange(Key(50), KeyRange.Successor(Key(449)))), (bulk.Count, bulk.Within));

@@ -124,7 +124,7 @@ internal sealed class ExpectedEvents(ModelStore model)
         return [.. model.History.Where(change =>
             change.Revision >= start
             && keys.Contains(change.Key)
-            && !request.Filters.Contains(change.Pair is null ? FilterType.Nodelete : FilterType.Noput))];
+            && !request.Filters.Contains(change.KeyValue is null ? FilterType.Nodelete : FilterType.Noput))];
     }
 
     private bool IsLastOfItsKey(ModelEvent change) =>
@@ -143,7 +143,7 @@ internal sealed class ExpectedEvents(ModelStore model)
         Assert.Equal(expected.Count, received.Count);
         for (var i = 0; i < expected.Count; i++)
         {
-            var (pair, change) = (expected[i].Pair, received[i]);
+            var (pair, change) = (expected[i].KeyValue, received[i]);
             Assert.Equal(pair ?? new KeyValue { Key = expected[i].Key, ModRevision = revision }, change.Kv);
             Assert.Equal(pair is null ? Event.Types.EventType.Delete : Event.Types.EventType.Put, change.Type);
             var previous = request.PrevKv && pair?.CreateRevision != revision

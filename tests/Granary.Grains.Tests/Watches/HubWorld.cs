@@ -54,7 +54,7 @@ internal sealed class HubWorld : IDisposable
 
                 break;
             case ApplyDeferredAction apply:
-                _store.ApplyDeferred(apply.Changes);
+                _store.CleanUpBulkDeletion(apply.Changes);
                 break;
             case DeliverAction deliver:
                 Deliver(deliver.Count, deliver.Skip);

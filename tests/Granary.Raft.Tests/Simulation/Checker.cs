@@ -123,7 +123,7 @@ internal sealed class Checker(VoterSet founders)
     });
 
     /// <summary>Checks a new base: it describes the committed log, and replaces no write after the applied index.</summary>
-    public void Trimmed(ulong member, LogBase last, RaftIndex applied) => Locked(() =>
+    public void Trimmed(ulong member, SnapshotMetadata last, RaftIndex applied) => Locked(() =>
     {
         var voters = _voterSets.Where(set => set.Index == 1 || (set.Index <= last.Index && IsCommitted(set.Index, set.Term)))
             .MaxBy(static set => set.Index).Voters;
@@ -134,7 +134,7 @@ internal sealed class Checker(VoterSet founders)
     });
 
     /// <summary>Checks that a witness has discarded only entries that a majority has without it. The voters must be the founders.</summary>
-    public void WitnessTrimmed(ulong witness, LogBase last) => Locked(() =>
+    public void WitnessTrimmed(ulong witness, SnapshotMetadata last) => Locked(() =>
     {
         WitnessTrims++;
         var copies = founders.Ids.Count(id => id != witness && DiskOf(id).Holds(last.Index, last.Term));

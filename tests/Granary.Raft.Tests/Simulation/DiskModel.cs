@@ -10,7 +10,7 @@ internal sealed class DiskModel
 
     public JournalFrame.Vote Vote { get; private set; } = new(0, 0);
 
-    public LogBase Base { get; private set; } = LogBase.None;
+    public SnapshotMetadata Base { get; private set; } = SnapshotMetadata.None;
 
     public TermNumber? TermAt(RaftIndex index) => index == Base.Index ? Base.Term : _entries.GetValueOrDefault(index)?.Term;
 

@@ -34,7 +34,7 @@ internal sealed class MemberProcess(SimulatedCluster cluster, SimulatedMember me
     public CancellationToken Crashed => _crashed.Token;
 
     /// <summary>The term in which this process believes that it is the leader, or null.</summary>
-    public RaftTerm? Term => _term is { Lost.IsCancellationRequested: false } term ? term : null;
+    public RaftTerm? Term => _term is { TermEnded.IsCancellationRequested: false } term ? term : null;
 
     public RaftIndex Applied
     {
@@ -46,7 +46,7 @@ internal sealed class MemberProcess(SimulatedCluster cluster, SimulatedMember me
 
     public async Task Start()
     {
-        var options = new RaftOptions(Id, cluster.Times) { MaxBatchBytes = cluster.MaxBatchBytes, Clock = Clock, IsReluctant = IsWitness };
+        var options = new RaftOptions(Id, cluster.Times) { MaxBatchBytes = cluster.MaxBatchBytes, Clock = Clock, HasLowElectionPriority = IsWitness };
         Published = new PublishedIndex(Log);
         Node = await RaftNode.Start(Log, options, this, this, NullLogger.Instance, Crashed);
         _running = Task.WhenAll(Task.Run(Apply), Task.Run(Lead));
@@ -122,7 +122,7 @@ internal sealed class MemberProcess(SimulatedCluster cluster, SimulatedMember me
 
     public Task<RaftResponse> Send(ulong to, RaftRequest request, CancellationToken cancellationToken) => cluster.Network.Send(this, to, request, cancellationToken);
 
-    public bool HasOrFetches(LogBase snapshot, ulong source)
+    public bool HasOrFetches(SnapshotMetadata snapshot, ulong source)
     {
         var index = snapshot.Index;
         lock (_gate)
@@ -209,7 +209,7 @@ internal sealed class MemberProcess(SimulatedCluster cluster, SimulatedMember me
         {
             var term = await Node.WaitForLeadership(Crashed);
             cluster.Checker.ActsAsLeader(Id, term.Number);
-            using var either = CancellationTokenSource.CreateLinkedTokenSource(Crashed, term.Lost);
+            using var either = CancellationTokenSource.CreateLinkedTokenSource(Crashed, term.TermEnded);
             try
             {
                 await Serve(term, either.Token);
@@ -221,7 +221,7 @@ internal sealed class MemberProcess(SimulatedCluster cluster, SimulatedMember me
         }
     }
 
-    private async Task Serve(RaftTerm term, CancellationToken over)
+    private async Task Serve(RaftTerm term, CancellationToken termEnded)
     {
         if (cluster.Publishes && Log.LastCommitted is var first && first.Term == term.Number)
         {
@@ -235,9 +235,9 @@ internal sealed class MemberProcess(SimulatedCluster cluster, SimulatedMember me
             MemberFeeds.PublishProgress(Id, Log, new ClusterState { Members = { rows } }, term, Published);
             var successor = Log.Voters.Ids.FirstOrDefault(id => term.IsActive(id) && term.MatchOf(id) >= Log.CommitIndex);
             await (IsWitness && successor != 0 ? term.Resign(successor) : Task.CompletedTask);
-            await Task.Delay(cluster.Times.HeartbeatInterval, over);
+            await Task.Delay(cluster.Times.HeartbeatInterval, termEnded);
         }
 
-        await Task.Delay(Timeout.Infinite, over);
+        await Task.Delay(Timeout.Infinite, termEnded);
     }
 }

@@ -115,11 +115,11 @@ public sealed class CommitLogTests : IDisposable
         var batches = Enumerable.Range(0, 20).Select(i => Puts(3, prefix: $"{i}/")).ToList();
         Assert.All(await Task.WhenAll(batches.Select(log.Append)), outcome => Assert.Equal(AppendOutcome.Committed, outcome));
 
-        var revisions = batches.SelectMany(batch => batch.Evaluation.Commits).Select(commit => commit[0].Pair.ModRevision);
+        var revisions = batches.SelectMany(batch => batch.Evaluation.Commits).Select(commit => commit[0].KeyValue.ModRevision);
         Assert.Equal(Enumerable.Range(2, 60).Select(i => (long)i), revisions.Order());
         using var view = _replica.View();
         Assert.All(batches.SelectMany(batch => batch.Evaluation.Commits), commit =>
-            Assert.Equal(commit[0].Pair, view.Find(commit[0].Pair.Key, view.Revision)));
+            Assert.Equal(commit[0].KeyValue, view.Find(commit[0].KeyValue.Key, view.Revision)));
     }
 
     [Fact]
@@ -182,7 +182,7 @@ public sealed class CommitLogTests : IDisposable
         }
 
         Assert.Equal(EtcdError.NoSpace, refused?.Error);
-        Assert.Contains(FaultyFiles.Cause, log.Shortage, StringComparison.Ordinal);
+        Assert.Contains(FaultyFiles.Cause, log.NoSpaceReason, StringComparison.Ordinal);
         Assert.Null(log.Failure);
         var revision = _replica.State.Revision;
         using (var view = _replica.View())
@@ -192,7 +192,7 @@ public sealed class CommitLogTests : IDisposable
         }
 
         _failing = false;
-        Assert.True(SpinWait.SpinUntil(() => log.Shortage is null, Generous), "room was not noticed");
+        Assert.True(SpinWait.SpinUntil(() => log.NoSpaceReason is null, Generous), "room was not noticed");
         Assert.Equal(AppendOutcome.Committed, await log.Append(Puts(1, valueBytes: 2000)));
         Assert.Equal(revision + 1, _replica.State.Revision);
     }
@@ -207,13 +207,13 @@ public sealed class CommitLogTests : IDisposable
         Assert.True(SpinWait.SpinUntil(() => _store.Refusals > 0, Generous), "the store was not asked");
         var late = await Assert.ThrowsAsync<EtcdException>(() => log.Append(Puts(1, prefix: "late")));
         Assert.Equal((EtcdError.NoSpace, false), (late.Error, late.OutcomeUnknown));
-        Assert.NotNull(log.Shortage);
+        Assert.NotNull(log.NoSpaceReason);
         Assert.False(durable.IsCompleted);
 
         _store.IsFull = false;
         Assert.Equal(AppendOutcome.Committed, await durable);
         Assert.Equal(AppendOutcome.Committed, await log.Append(Puts(1, prefix: "later")));
-        Assert.Null(log.Shortage);
+        Assert.Null(log.NoSpaceReason);
         Assert.Null(log.Failure);
         Assert.Equal(4, _replica.State.Revision);
     }
@@ -247,10 +247,10 @@ public sealed class CommitLogTests : IDisposable
 
         // The commit log does not check a deletion's size: puts are rejected before they get this far.
         _room = DiskCapacity.Deletions;
-        Assert.NotNull(log.Shortage);
+        Assert.NotNull(log.NoSpaceReason);
         Assert.Equal(AppendOutcome.Committed, await log.Append(Puts(1)));
         _room = DiskCapacity.Writes;
-        Assert.Null(log.Shortage);
+        Assert.Null(log.NoSpaceReason);
     }
 
     // Moving deleted key-values to the history takes disk space, which becomes available only once they are removed.
@@ -262,9 +262,9 @@ public sealed class CommitLogTests : IDisposable
         _fullFrom = 5;
         await log.Append(DeletionOfAll());
         Assert.Equal(EtcdError.NoSpace, (await Assert.ThrowsAsync<EtcdException>(() => log.Append(Puts(1)))).Error);
-        Assert.True(_replica.HasDeferred);
+        Assert.True(_replica.HasBulkDeletions);
         await log.Compact(5, Caller.Server);
-        await Eventually.Holds("all have left the store", () => Task.FromResult(!_replica.HasDeferred), TimeSpan.FromSeconds(60), TestContext.Current.CancellationToken);
+        await Eventually.Holds("all have left the store", () => Task.FromResult(!_replica.HasBulkDeletions), TimeSpan.FromSeconds(60), TestContext.Current.CancellationToken);
     }
 
     [Fact]

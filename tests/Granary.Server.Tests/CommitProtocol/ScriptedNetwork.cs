@@ -42,7 +42,7 @@ internal sealed class ScriptedNetwork(Scheduler scheduler, Scenario scenario, IR
     {
         Trace("is sent");
         var target = MemberOf(leader);
-        if (leader.IsOwn)
+        if (leader.IsLocal)
         {
             return serve(target.Grains);
         }

@@ -20,13 +20,13 @@ internal sealed class ScriptedRoles(Scheduler scheduler, ulong id, Replica repli
 
     public bool IsLearner => false;
 
-    public Leader Leader { get; private set; } = new(0, 0, 0, "", IsOwn: false, CancellationToken.None);
+    public Leader Leader { get; private set; } = new(0, 0, 0, "", IsLocal: false, CancellationToken.None);
 
     public bool IsLeaderAlive { get; set; }
 
     private Task NextChange => (_changed ??= new TaskCompletionSource()).Task;
 
-    private bool CanServe => Leader.IsOwn || (IsLeaderAlive && replica.State.LeaderId == Leader.Id);
+    private bool CanServe => Leader.IsLocal || (IsLeaderAlive && replica.State.LeaderId == Leader.Id);
 
     /// <summary>Records a heartbeat of a term's leader, which may be this member.</summary>
     public void OnHeartbeat(ScriptedTerm term)
@@ -37,8 +37,8 @@ internal sealed class ScriptedRoles(Scheduler scheduler, ulong id, Replica repli
             EndTerm();
             _over.Dispose();
             _over = new CancellationTokenSource();
-            var isOwn = term.Leader.Id == id;
-            Leader = new Leader(term.Number, (ulong)term.Number, term.Leader.Id, isOwn ? "" : term.Leader.Silo, isOwn, _over.Token);
+            var isLocal = term.Leader.Id == id;
+            Leader = new Leader(term.Number, (ulong)term.Number, term.Leader.Id, isLocal ? "" : term.Leader.Silo, isLocal, _over.Token);
         }
 
         IsLeaderAlive = true;
@@ -48,7 +48,7 @@ internal sealed class ScriptedRoles(Scheduler scheduler, ulong id, Replica repli
     public void EndTerm()
     {
         IsLeaderAlive = false;
-        Leader = Leader with { IsOwn = false };
+        Leader = Leader with { IsLocal = false };
         _over.Cancel();
         NotifyChanged();
     }
@@ -77,7 +77,7 @@ internal sealed class ScriptedRoles(Scheduler scheduler, ulong id, Replica repli
 
     public void ReportUnreachable(Leader leader)
     {
-        if (ReferenceEquals(leader, Leader) && !leader.IsOwn)
+        if (ReferenceEquals(leader, Leader) && !leader.IsLocal)
         {
             IsLeaderAlive = false;
             onUnreachable();

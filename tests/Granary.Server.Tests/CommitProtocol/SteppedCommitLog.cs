@@ -23,7 +23,7 @@ internal sealed class SteppedCommitLog(Scheduler scheduler, Replica replica, Pre
 
     public Task Failed => throw new NotSupportedException();
 
-    public string? Shortage => null;
+    public string? NoSpaceReason => null;
 
     public bool IsLeading => Leading is not null;
 

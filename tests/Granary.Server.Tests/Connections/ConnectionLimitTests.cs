@@ -41,14 +41,14 @@ public sealed class ConnectionLimitTests
         for (var i = 0; i < Most; i++)
         {
             known.Add(await Connect(server));
-            Assert.StartsWith("HTTP/1.1 200", await Ask(known[^1]), StringComparison.Ordinal);
+            Assert.StartsWith("HTTP/1.1 200", await Invoke(known[^1]), StringComparison.Ordinal);
         }
 
         Assert.False(await GetsIn(server));
 
         foreach (var socket in known)
         {
-            Assert.StartsWith("HTTP/1.1 200", await Ask(socket), StringComparison.Ordinal);
+            Assert.StartsWith("HTTP/1.1 200", await Invoke(socket), StringComparison.Ordinal);
         }
 
         known[0].Dispose();
@@ -103,11 +103,11 @@ public sealed class ConnectionLimitTests
     private static async Task<bool> GetsIn(InProcessServer server)
     {
         using var socket = await Connect(server);
-        return (await Ask(socket)).StartsWith("HTTP/1.1 200", StringComparison.Ordinal);
+        return (await Invoke(socket)).StartsWith("HTTP/1.1 200", StringComparison.Ordinal);
     }
 
     /// <summary>Returns the response, or an empty string if the connection is closed.</summary>
-    private static async Task<string> Ask(Socket socket)
+    private static async Task<string> Invoke(Socket socket)
     {
         try
         {

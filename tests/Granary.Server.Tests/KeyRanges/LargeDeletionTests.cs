@@ -44,7 +44,7 @@ public sealed class LargeDeletionTests
                 var start = Stopwatch.GetTimestamp();
                 await server.Kv.PutAsync(new PutRequest { Key = Bytes("other") }, cancellationToken: Stop);
                 slowest = TimeSpan.FromTicks(Math.Max(slowest.Ticks, Stopwatch.GetElapsedTime(start).Ticks));
-                beside += server.Replica.HasDeferred ? 1 : 0;
+                beside += server.Replica.HasBulkDeletions ? 1 : 0;
             }
         }, Stop);
         var begin = Stopwatch.GetTimestamp();
@@ -65,7 +65,7 @@ public sealed class LargeDeletionTests
         Assert.All(fragments, fragment => Assert.Equal(!ReferenceEquals(fragment, fragments[^1]), fragment.Fragment));
         MustBeTheDeletion([.. fragments.SelectMany(fragment => fragment.Events)], revision);
 
-        await Eventually.Holds("all have left the store", () => Task.FromResult(!server.Replica.HasDeferred), Generous, Stop);
+        await Eventually.Holds("all have left the store", () => Task.FromResult(!server.Replica.HasBulkDeletions), Generous, Stop);
         await done.CancelAsync();
         await putting;
         Assert.Equal(Many, (await server.Kv.RangeAsync(Count(revision - 1), cancellationToken: Stop)).Count);
@@ -308,7 +308,7 @@ public sealed class LargeDeletionTests
             _ = byLease
                 ? (await leases.LeaseRevokeAsync(new LeaseRevokeRequest { ID = 7 }, cancellationToken: Stop)).Header
                 : (await server.Kv.DeleteRangeAsync(All, cancellationToken: Stop)).Header;
-            await Eventually.Holds("all have left the store", () => Task.FromResult(!server.Replica.HasDeferred), Generous, Stop);
+            await Eventually.Holds("all have left the store", () => Task.FromResult(!server.Replica.HasBulkDeletions), Generous, Stop);
             Assert.Equal(Keys, (await ReadAll(watch, Keys)).Sum(response => response.Events.Count));
             await done.CancelAsync();
             await sampling;

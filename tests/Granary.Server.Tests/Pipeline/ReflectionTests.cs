@@ -13,12 +13,12 @@ public sealed class ReflectionTests
     {
         await using var server = await InProcessServer.Start(Stop);
         var reflection = new ServerReflection.ServerReflectionClient(server.Channel);
-        var listed = await Ask(reflection, new ServerReflectionRequest { ListServices = "*" });
+        var listed = await Invoke(reflection, new ServerReflectionRequest { ListServices = "*" });
         Assert.Superset(
             new HashSet<string> { "etcdserverpb.KV", "etcdserverpb.Maintenance", "etcdserverpb.Cluster", "grpc.health.v1.Health" },
             listed.ListServicesResponse.Service.Select(service => service.Name).ToHashSet());
 
-        var file = await Ask(reflection, new ServerReflectionRequest { FileContainingSymbol = "etcdserverpb.KV" });
+        var file = await Invoke(reflection, new ServerReflectionRequest { FileContainingSymbol = "etcdserverpb.KV" });
         Assert.NotEmpty(file.FileDescriptorResponse.FileDescriptorProto);
     }
 
@@ -34,7 +34,7 @@ public sealed class ReflectionTests
         Assert.Equal((StatusCode.Unimplemented, "unknown service grpc.reflection.v1alpha.ServerReflection"), (refused.StatusCode, refused.Status.Detail));
     }
 
-    private static async Task<ServerReflectionResponse> Ask(ServerReflection.ServerReflectionClient reflection, ServerReflectionRequest request)
+    private static async Task<ServerReflectionResponse> Invoke(ServerReflection.ServerReflectionClient reflection, ServerReflectionRequest request)
     {
         using var call = reflection.ServerReflectionInfo(cancellationToken: Stop);
         await call.RequestStream.WriteAsync(request, Stop);

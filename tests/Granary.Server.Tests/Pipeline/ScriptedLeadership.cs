@@ -36,7 +36,7 @@ internal sealed class ScriptedLeadership(ILeadership real) : ILeadership
     public async ValueTask<Leader> WaitForLeader(CancellationToken cancellationToken)
     {
         await BeforeWrite(cancellationToken);
-        return IsFollower ? Leader with { IsOwn = false } : Leader;
+        return IsFollower ? Leader with { IsLocal = false } : Leader;
     }
 
     public void ReportUnreachable(Leader leader) => real.ReportUnreachable(leader);

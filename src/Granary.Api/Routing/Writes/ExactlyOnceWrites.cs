@@ -71,7 +71,7 @@ internal sealed class ExactlyOnceWrites(
                     return (await WriteResponses.Rebuild(write, applied, cancellationToken), leader);
                 }
             }
-            catch (EtcdException exception) when (exception.Error == EtcdError.LeaderChanged && leader.IsOwn)
+            catch (EtcdException exception) when (exception.Error == EtcdError.LeaderChanged && leader.IsLocal)
             {
                 if (firstFailure.Elapsed(leader, _time) >= _timeout)
                 {
@@ -94,7 +94,7 @@ internal sealed class ExactlyOnceWrites(
     private ValueTask<T> Send<T>(Leader leader, Caller caller, WriteOrigin? origin, ILeaderWrite<T> write, TimeSpan minWait)
     {
         // The tag ends with the request context of the calling method.
-        if (leader.IsOwn)
+        if (leader.IsLocal)
         {
             ForwardedWrites.Untag();
         }
@@ -107,7 +107,7 @@ internal sealed class ExactlyOnceWrites(
         {
             // Without an origin there is no second attempt, so a lost write fails after the whole timeout.
             var onlyAttempt = new LeaderResponses.WriteAttempt(Origin: null, _timeout);
-            return responses.Wait(leader, write.Send(leader, caller), onlyAttempt, leader.Over);
+            return responses.Wait(leader, write.Send(leader, caller), onlyAttempt, leader.TermEnded);
         }
 
         var over = connection.TokenOf(leader);

@@ -24,7 +24,7 @@ internal sealed class LeaderWrites(ILeadership leadership, ExactlyOnceWrites wri
         }
 
         var header = write.HeaderOf(response);
-        if (!leader.IsOwn)
+        if (!leader.IsLocal)
         {
             if (write.Reservation is { } reservation)
             {
@@ -44,7 +44,7 @@ internal sealed class LeaderWrites(ILeadership leadership, ExactlyOnceWrites wri
     public async Task WriteRecord(Caller caller, Func<Leader, Caller, ValueTask<long>> send, CancellationToken cancellationToken)
     {
         var (index, leader) = await writes.Write(new RecordWrite(send), caller, cancellationToken);
-        if (!leader.IsOwn)
+        if (!leader.IsLocal)
         {
             await WaitLocally(token => leadership.WaitForApplied(new RecordIndex(index), token), cancellationToken);
         }

@@ -16,7 +16,7 @@ internal sealed class TxnWrite(
     public ValueTask<TxnResponse?> Send(Leader leader, Caller caller)
     {
         // A reservation covers this member's memory, so it is not passed to a remote leader.
-        var localReservation = leader.IsOwn ? reservation : null;
+        var localReservation = leader.IsLocal ? reservation : null;
         return router.SoleWriter(leader, request) is { } range
             ? range.Txn(request, caller, localReservation, cancellationToken)
             : router.Keyspace(leader).Txn(request, caller, localReservation, cancellationToken);

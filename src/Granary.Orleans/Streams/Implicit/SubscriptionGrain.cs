@@ -17,7 +17,7 @@ namespace Granary.Orleans.Streams.Implicit;
 internal sealed partial class SubscriptionGrain(IGranaryClient client, IOptions<ClusterOptions> cluster, ILogger<SubscriptionGrain> logger) : Grain, ISubscriptionGrain, IDisposable
 {
     // The limits of one call to a grain, which a single revision may exceed. Orleans rejects a message of more than 100 MB.
-    private const int PairsAtATime = 1000;
+    private const int MaxEventsPerCall = 1000;
     private const int BytesAtATime = 8 << 20;
 
     private const int GrainsAtATime = 1000;
@@ -45,7 +45,7 @@ internal sealed partial class SubscriptionGrain(IGranaryClient client, IOptions<
         else
         {
             last = await Now(cancellationToken);
-            await Note(last);
+            await Checkpoint(last);
         }
 
         Follow(last + 1);
@@ -64,7 +64,7 @@ internal sealed partial class SubscriptionGrain(IGranaryClient client, IOptions<
             async update =>
             {
                 await Task.WhenAll(OfGrains(update.Events).Select(grain => Deliver(grain.Key, grain.Value, update.Revision, mayHaveMissed: false)));
-                await Note(update.Revision);
+                await Checkpoint(update.Revision);
             },
             async end =>
             {
@@ -77,14 +77,14 @@ internal sealed partial class SubscriptionGrain(IGranaryClient client, IOptions<
                 }
 
                 LogCompacted(logger, _subscription.Prefix);
-                Follow(await TellAll() + 1);
+                Follow(await DeliverSnapshot() + 1);
             });
         before?.Dispose();
     }
 
     /// <summary>Delivers all current key-values, because the missed changes have been compacted.</summary>
     /// <returns>The revision at which they were read.</returns>
-    private async Task<long> TellAll()
+    private async Task<long> DeliverSnapshot()
     {
         // All key-values are loaded into memory: a grain's keys need not be adjacent, and they must be sorted by revision because grains
         // detect duplicates by revision.
@@ -101,7 +101,7 @@ internal sealed partial class SubscriptionGrain(IGranaryClient client, IOptions<
             await Task.WhenAll(grains.Select(grain => Deliver(grain.Key, grain.Value, revision, mayHaveMissed: true)));
         }
 
-        await Note(revision);
+        await Checkpoint(revision);
         return revision;
     }
 
@@ -113,7 +113,7 @@ internal sealed partial class SubscriptionGrain(IGranaryClient client, IOptions<
             var end = first;
             for (var bytes = 0L; end < pairs.Count; end++)
             {
-                var isFull = end - first >= PairsAtATime || bytes >= BytesAtATime;
+                var isFull = end - first >= MaxEventsPerCall || bytes >= BytesAtATime;
                 if (isFull && pairs[end].Revision != pairs[end - 1].Revision)
                 {
                     break;
@@ -149,7 +149,7 @@ internal sealed partial class SubscriptionGrain(IGranaryClient client, IOptions<
     }
 
     /// <exception cref="InvalidOperationException">Another activation has updated the checkpoint. This one deactivates.</exception>
-    private async Task Note(long revision)
+    private async Task Checkpoint(long revision)
     {
         var noted = await client.Txn()
             .If(When.ModRevision(_checkpointKey) == _notedAt)

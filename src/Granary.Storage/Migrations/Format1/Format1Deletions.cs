@@ -90,7 +90,7 @@ internal sealed class Format1Deletions
 
     private IEnumerable<KeyValue> VersionsAttachedTo(long lease, ByteString position)
     {
-        using var cursor = _snapshot.ScanOnce(Family.LeaseKeys, [.. LeaseKey.Of(lease), .. position.Span], LeaseKey.Behind(lease));
+        using var cursor = _snapshot.ScanOnce(Family.LeaseKeys, [.. LeaseKey.Of(lease), .. position.Span], LeaseKey.After(lease));
         while (cursor.MoveNext())
         {
             var key = ByteString.CopyFrom(cursor.Key[LeaseKey.Length..]);

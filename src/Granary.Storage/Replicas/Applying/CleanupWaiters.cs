@@ -20,7 +20,7 @@ internal sealed class CleanupWaiters(PublishedViews views, Lock publishing)
     // The limit is 1 while a caller waits for a state with no unfinished deletion, so that later deletions cannot starve that caller.
     private int Limit => _settling.Count > 0 ? 1 : MaxUnfinished;
 
-    private bool HasCapacity => views.State.Deferred.Count < Limit;
+    private bool HasCapacity => views.State.BulkDeletions.Count < Limit;
 
     /// <summary>Returns the number of unfinished deletions at which a new one must wait.</summary>
     public int ReadLimit()
@@ -35,13 +35,13 @@ internal sealed class CleanupWaiters(PublishedViews views, Lock publishing)
     /// Returns a view with no unfinished bulk deletion, for callers that read the families directly. It waits for the deletions in progress. A later deletion
     /// waits for this call, if disk space allows.
     /// </summary>
-    /// <exception cref="Exception">The exception passed to <see cref="Replica.StopDeferred"/>: the unfinished deletions will never finish.</exception>
+    /// <exception cref="Exception">The exception passed to <see cref="Replica.StopBulkDeletions"/>: the unfinished deletions will never finish.</exception>
     public async ValueTask<ReplicaView> SettledView(CancellationToken cancellationToken)
     {
         var waiter = new TaskCompletionSource<ReplicaView>(TaskCreationOptions.RunContinuationsAsynchronously);
         lock (publishing)
         {
-            if (views.State.Deferred.Count == 0)
+            if (views.State.BulkDeletions.Count == 0)
             {
                 return views.Acquire();
             }
@@ -94,7 +94,7 @@ internal sealed class CleanupWaiters(PublishedViews views, Lock publishing)
     /// <summary>Releases the waiters that a newly published state satisfies. The caller holds the publishing lock.</summary>
     public void OnPublished()
     {
-        if (views.State.Deferred.Count == 0)
+        if (views.State.BulkDeletions.Count == 0)
         {
             foreach (var waiter in _settling)
             {

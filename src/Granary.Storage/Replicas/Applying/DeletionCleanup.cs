@@ -36,8 +36,8 @@ internal sealed class DeletionCleanup(StagedState staged, VersionWriter versions
 
     private IReadOnlyList<DeferredBulkDeletion> Deletions
     {
-        get => staged.State.Deferred;
-        set => staged.State = staged.State with { Deferred = value };
+        get => staged.State.BulkDeletions;
+        set => staged.State = staged.State with { BulkDeletions = value };
     }
 
     /// <summary>Whether the next step keeps the deleted versions. It does unless they are compacted and no reader pins them.</summary>

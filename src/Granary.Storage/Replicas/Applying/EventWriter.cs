@@ -70,8 +70,8 @@ internal sealed class EventWriter(IStoreBatch batch)
     {
         var entry = LatestEntry.Read(previous);
         _versionChain.Clear();
-        VersionChainCodec.Write(_versionChain, end, KeyValueCodec.ReadRevisions(entry.Pair), entry.VersionChain);
-        return entry.Pair;
+        VersionChainCodec.Write(_versionChain, end, KeyValueCodec.ReadRevisions(entry.KeyValue), entry.VersionChain);
+        return entry.KeyValue;
     }
 
     /// <summary>Stores the version chain in history, and returns the mod revision in its history key.</summary>

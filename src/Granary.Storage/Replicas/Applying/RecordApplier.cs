@@ -125,7 +125,7 @@ internal sealed class RecordApplier(StagedState staged, VersionWriter versions, 
             {
                 if (effect.PreviousModRevision == 0 && cleanup.Count > 0)
                 {
-                    cleanup.BeforeCreate(effect.Pair.Key, revision);
+                    cleanup.BeforeCreate(effect.KeyValue.Key, revision);
                 }
 
                 var previous = versions.Write(effect, revision, sub);

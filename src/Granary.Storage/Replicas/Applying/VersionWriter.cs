@@ -38,13 +38,13 @@ internal sealed class VersionWriter(IStoreBatch batch, PublishedViews views)
     /// <exception cref="InvalidOperationException">The replica does not hold the version that the effect supersedes.</exception>
     public KeyValue? Write(in Effect effect, long revision, int sub)
     {
-        var key = effect.Pair.Key;
+        var key = effect.KeyValue.Key;
         _superseded.Clear();
         var previous = effect.PreviousModRevision != 0 ? Supersede(effect, revision) : null;
         _events.Put(revision, sub, effect.IsDelete, key.Span, effect.PreviousModRevision, _superseded.Written);
-        MoveAttachment(key, previous?.Lease ?? 0, effect.Pair.Lease);
+        MoveAttachment(key, previous?.Lease ?? 0, effect.KeyValue.Lease);
         Changes.Add(new VersionChange(
-            key, previous is null ? 0 : key.Length + previous.Value.Length, effect.PreviousModRevision, effect.IsDelete ? 0 : key.Length + effect.Pair.Value.Length, revision));
+            key, previous is null ? 0 : key.Length + previous.Value.Length, effect.PreviousModRevision, effect.IsDelete ? 0 : key.Length + effect.KeyValue.Value.Length, revision));
 
         if (effect.IsDelete)
         {
@@ -57,12 +57,12 @@ internal sealed class VersionWriter(IStoreBatch batch, PublishedViews views)
             var versionChain = _events.VersionChain;
             _value.Clear();
             LatestEntry.WriteVersionChain(_value, versionChain);
-            KeyValueCodec.Write(_value, effect.Pair, sub);
+            KeyValueCodec.Write(_value, effect.KeyValue, sub);
             batch.Put(Family.Latest, key.Span, _value.Written);
-            _staged[key] = new StagedVersion(effect.Pair, sub, _versionChains.Written.Length, versionChain.Length);
+            _staged[key] = new StagedVersion(effect.KeyValue, sub, _versionChains.Written.Length, versionChain.Length);
             _versionChains.Bytes(versionChain);
             _puts++;
-            _putBytes += key.Length + effect.Pair.Value.Length;
+            _putBytes += key.Length + effect.KeyValue.Value.Length;
         }
 
         return previous;
@@ -100,7 +100,7 @@ internal sealed class VersionWriter(IStoreBatch batch, PublishedViews views)
     /// <param name="sub">The event's sub-revision.</param>
     /// <param name="writesHistory">Whether the version is kept as a past version.</param>
     /// <returns>The size of the key and the version.</returns>
-    public int WriteBulkDelete(DeferredCursor deleted, ReplicaView view, long revision, int sub, bool writesHistory)
+    public int WriteBulkDelete(BulkDeletionCursor deleted, ReplicaView view, long revision, int sub, bool writesHistory)
     {
         _superseded.Clear();
         if (deleted.IsMoved)
@@ -148,7 +148,7 @@ internal sealed class VersionWriter(IStoreBatch batch, PublishedViews views)
     /// <summary>Loads the entry of the version that a change supersedes, and returns that version.</summary>
     private KeyValue Supersede(in Effect effect, long revision)
     {
-        var key = effect.Pair.Key;
+        var key = effect.KeyValue.Key;
         LoadNewest(key);
         var stored = _superseded.Written.IsEmpty ? [] : LatestEntry.KeyValueOf(_superseded.Written);
         var modRevision = stored.IsEmpty ? 0 : KeyValueCodec.ReadModRevision(stored);

@@ -104,14 +104,14 @@ internal sealed record DeferredBulkDeletion(long Revision, int FirstSub, BulkDel
     /// <summary>Returns a cursor over the keys that remain to be processed, in key order.</summary>
     /// <param name="snapshot">The snapshot of the store that this progress belongs to.</param>
     /// <param name="deferred">All unfinished deletions in that snapshot.</param>
-    public DeferredCursor Remaining(IStoreSnapshot snapshot, IReadOnlyList<DeferredBulkDeletion> deferred) =>
+    public BulkDeletionCursor Remaining(IStoreSnapshot snapshot, IReadOnlyList<DeferredBulkDeletion> deferred) =>
         new(this, Position, snapshot, deferred);
 
     /// <summary>Derives the events that are not yet stored, starting at a position.</summary>
     public IEnumerable<StoredEvent> Events(IStoreSnapshot snapshot, IReadOnlyList<DeferredBulkDeletion> deferred, EventPosition from)
     {
         var isWithin = from.Revision == Revision && from.Sub > NextSub;
-        using var cursor = isWithin ? new DeferredCursor(this, KeyRange.Successor(from.Before!), snapshot, deferred) : Remaining(snapshot, deferred);
+        using var cursor = isWithin ? new BulkDeletionCursor(this, KeyRange.Successor(from.Before!), snapshot, deferred) : Remaining(snapshot, deferred);
         for (var sub = isWithin ? from.Sub : NextSub; cursor.MoveNext(); sub++)
         {
             yield return new StoredEvent(Revision, sub, true, cursor.Key, cursor.ModRevision);

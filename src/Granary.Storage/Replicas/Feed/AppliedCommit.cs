@@ -19,7 +19,7 @@ public sealed record AppliedCommit(long Revision, IReadOnlyList<Effect> Effects,
     private const int OverheadBytes = 256;
 
     /// <summary>Whether every change is listed; otherwise the changes must be read from the store.</summary>
-    public bool IsListed { get; } = AreListed(Effects);
+    public bool HasEvents { get; } = HaveEvents(Effects);
 
     // The index of the first change of each key, built on first use.
     private Dictionary<ByteString, int>? _first;
@@ -37,8 +37,8 @@ public sealed record AppliedCommit(long Revision, IReadOnlyList<Effect> Effects,
         return new Event
         {
             Type = effect.IsDelete ? Event.Types.EventType.Delete : Event.Types.EventType.Put,
-            Kv = effect.Pair,
-            PrevKv = !effect.IsDelete && effect.Pair.CreateRevision == Revision ? null : Before(effect),
+            Kv = effect.KeyValue,
+            PrevKv = !effect.IsDelete && effect.KeyValue.CreateRevision == Revision ? null : Before(effect),
         };
     }
 
@@ -51,7 +51,7 @@ public sealed record AppliedCommit(long Revision, IReadOnlyList<Effect> Effects,
         }
 
         _first ??= FirstChanges();
-        var firstSub = _first[effect.Pair.Key];
+        var firstSub = _first[effect.KeyValue.Key];
         return Effects[firstSub].Previous;
     }
 
@@ -60,13 +60,13 @@ public sealed record AppliedCommit(long Revision, IReadOnlyList<Effect> Effects,
         var first = new Dictionary<ByteString, int>(KeyComparer.Instance);
         for (var sub = 0; sub < Effects.Count; sub++)
         {
-            first.TryAdd(Effects[sub].Pair.Key, sub);
+            first.TryAdd(Effects[sub].KeyValue.Key, sub);
         }
 
         return first;
     }
 
-    private static bool AreListed(IReadOnlyList<Effect> effects)
+    private static bool HaveEvents(IReadOnlyList<Effect> effects)
     {
         for (var i = 0; i < effects.Count; i++)
         {
@@ -85,7 +85,7 @@ public sealed record AppliedCommit(long Revision, IReadOnlyList<Effect> Effects,
         for (var i = 0; i < effects.Count; i++)
         {
             var effect = effects[i];
-            size += OverheadBytes + effect.Pair.Key.Length + effect.Pair.Value.Length + (effect.Previous?.Value.Length ?? 0);
+            size += OverheadBytes + effect.KeyValue.Key.Length + effect.KeyValue.Value.Length + (effect.Previous?.Value.Length ?? 0);
         }
 
         return size;

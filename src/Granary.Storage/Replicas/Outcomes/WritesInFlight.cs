@@ -75,7 +75,7 @@ public sealed class WritesInFlight(Func<ReplicaView> view)
 
     /// <summary>Notes the origins of a record, before it is published.</summary>
     /// <param name="revision">The revision before the record.</param>
-    internal void Note(IReadOnlyList<LoggedOrigin> origins, long index, long revision)
+    internal void RecordOrigins(IReadOnlyList<LoggedOrigin> origins, long index, long revision)
     {
         lock (_gate)
         {

@@ -9,8 +9,8 @@ namespace Granary.Storage.Replicas;
 /// <summary>A change to users, to roles, or to whether authentication is enabled.</summary>
 public sealed record AuthRecord(AuthChange Change) : LogRecord
 {
-    private const byte Gone = 0;
-    private const byte There = 1;
+    private const byte Deleted = 0;
+    private const byte Present = 1;
 
     public override void Encode(ByteWriter target)
     {
@@ -22,7 +22,7 @@ public sealed record AuthRecord(AuthChange Change) : LogRecord
         {
             target.Byte((byte)entry.Kind);
             target.LengthAndBytes(Encoding.UTF8.GetBytes(entry.Name));
-            target.Byte(entry.Value is null ? Gone : There);
+            target.Byte(entry.Value is null ? Deleted : Present);
             if (entry.Value is not null)
             {
                 target.LengthAndBytes(entry.Value.ToByteArray());
@@ -47,7 +47,7 @@ public sealed record AuthRecord(AuthChange Change) : LogRecord
     {
         var kind = (AuthEntryKind)reader.Byte();
         var name = Encoding.UTF8.GetString(reader.LengthAndBytes());
-        if (reader.Byte() == Gone)
+        if (reader.Byte() == Deleted)
         {
             return new AuthEntry(kind, name, null);
         }

@@ -110,7 +110,7 @@ public sealed record CommitsRecord(
                     continue;
                 }
 
-                var keyValue = effect.Pair;
+                var keyValue = effect.KeyValue;
                 target.Byte(effect.IsDelete ? Delete : Put);
                 target.LengthAndBytes(keyValue.Key.Span);
                 target.Varint(effect.PreviousModRevision);

@@ -30,7 +30,7 @@ public sealed record ReplicaState(
     public static readonly ReplicaState Initial = new(0, 0, 1, -1, 0, 0, null, []);
 
     /// <summary>The bulk deletions that are visible but unfinished, in revision order.</summary>
-    internal IReadOnlyList<DeferredBulkDeletion> Deferred { get; init; } = [];
+    internal IReadOnlyList<DeferredBulkDeletion> BulkDeletions { get; init; } = [];
 
     /// <summary>Users, roles and whether authentication is on.</summary>
     public AuthState Auth { get; init; } = AuthState.Initial;
@@ -110,7 +110,7 @@ public sealed record ReplicaState(
         }) is { } state
             ? state with
             {
-                Deferred = DeferredBulkDeletion.Load(snapshot),
+                BulkDeletions = DeferredBulkDeletion.Load(snapshot),
                 PeerUrls = peerUrls?.PeerURLs,
                 Auth = AuthRecords.Load(snapshot),
                 Limits = StoredLimits.Load(snapshot),

@@ -10,7 +10,7 @@ namespace Granary.Storage.Replicas;
 /// <param name="Before">The key of the event before that one; null at the beginning of a revision.</param>
 public readonly record struct EventPosition(long Revision, int Sub = 0, ByteString? Before = null)
 {
-    public static EventPosition Behind(in StoredEvent @event) => new(@event.Revision, @event.Sub + 1, @event.ChangedKey);
+    public static EventPosition After(in StoredEvent @event) => new(@event.Revision, @event.Sub + 1, @event.ChangedKey);
 
     public bool IsBefore(EventPosition other) => Revision != other.Revision ? Revision < other.Revision : Sub < other.Sub;
 }

@@ -18,7 +18,7 @@ internal readonly ref struct HistoryEntry(long end, int sub, ReadOnlySpan<byte> 
 
     public ReadOnlySpan<byte> VersionChain { get; } = versionChain;
 
-    public ReadOnlySpan<byte> Pair { get; } = keyValue;
+    public ReadOnlySpan<byte> KeyValue { get; } = keyValue;
 
     public static HistoryEntry Read(ReadOnlySpan<byte> stored)
     {
@@ -34,7 +34,7 @@ internal readonly ref struct HistoryEntry(long end, int sub, ReadOnlySpan<byte> 
         target.Varint(End);
         target.Varint(Sub);
         LatestEntry.WriteVersionChain(target, VersionChain);
-        target.Bytes(Pair);
+        target.Bytes(KeyValue);
     }
 
     /// <summary>Reconstructs the <see cref="LatestEntry"/> of the newest version.</summary>
@@ -43,6 +43,6 @@ internal readonly ref struct HistoryEntry(long end, int sub, ReadOnlySpan<byte> 
         var reader = new ByteReader(VersionChain);
         VersionChainCodec.Next(ref reader, (End, Sub));
         LatestEntry.WriteVersionChain(target, reader.Rest);
-        target.Bytes(Pair);
+        target.Bytes(KeyValue);
     }
 }

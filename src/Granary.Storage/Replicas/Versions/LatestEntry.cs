@@ -9,7 +9,7 @@ internal readonly ref struct LatestEntry(ReadOnlySpan<byte> versionChain, ReadOn
 {
     public ReadOnlySpan<byte> VersionChain { get; } = versionChain;
 
-    public ReadOnlySpan<byte> Pair { get; } = keyValue;
+    public ReadOnlySpan<byte> KeyValue { get; } = keyValue;
 
     public static LatestEntry Read(ReadOnlySpan<byte> stored)
     {
@@ -18,7 +18,7 @@ internal readonly ref struct LatestEntry(ReadOnlySpan<byte> versionChain, ReadOn
     }
 
     /// <summary>Reads only the current version.</summary>
-    public static ReadOnlySpan<byte> KeyValueOf(ReadOnlySpan<byte> stored) => Read(stored).Pair;
+    public static ReadOnlySpan<byte> KeyValueOf(ReadOnlySpan<byte> stored) => Read(stored).KeyValue;
 
     /// <summary>Writes the length-prefixed version chain, which precedes the version.</summary>
     public static void WriteVersionChain(ByteWriter target, ReadOnlySpan<byte> versionChain)

@@ -30,7 +30,7 @@ internal static class LeaseKey
     public static void Write(Span<byte> target, long lease) => BinaryPrimitives.WriteInt64BigEndian(target, lease);
 
     /// <summary>The first key after all attachments of a lease; null if there can be none.</summary>
-    public static byte[]? Behind(long lease)
+    public static byte[]? After(long lease)
     {
         // Ids are ordered as bytes, so -1 is the last one.
         if (lease == -1)

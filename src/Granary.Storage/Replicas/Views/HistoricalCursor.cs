@@ -38,10 +38,10 @@ internal sealed class HistoricalCursor(LatestCursor latest, SupersededCursor sup
             return CursorMove.Paused;
         }
 
-        _onLatest = _latest == CursorMove.Pair
+        _onLatest = _latest == CursorMove.KeyValue
             && (_superseded == CursorMove.End || latest.Key.SequenceCompareTo(superseded.Key) < 0);
-        _onKeyValue = _latest == CursorMove.Pair || _superseded == CursorMove.Pair;
-        return _onKeyValue ? CursorMove.Pair : CursorMove.End;
+        _onKeyValue = _latest == CursorMove.KeyValue || _superseded == CursorMove.KeyValue;
+        return _onKeyValue ? CursorMove.KeyValue : CursorMove.End;
     }
 
     public ReadOnlySpan<byte> Key => _onLatest ? latest.Key : superseded.Key;

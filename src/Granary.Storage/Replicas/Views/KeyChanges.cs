@@ -39,7 +39,7 @@ internal sealed class KeyChanges(long revision)
     }
 
     /// <summary>The changes after a revision, newest first.</summary>
-    public IEnumerable<(long Revision, ByteString Key, int Difference)> Behind(long revision)
+    public IEnumerable<(long Revision, ByteString Key, int Difference)> After(long revision)
     {
         for (var i = _next - 1; i >= _first; i--)
         {

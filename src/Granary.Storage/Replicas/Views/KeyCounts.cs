@@ -35,7 +35,7 @@ internal sealed class KeyCounts(long revision)
         {
             foreach (var commit in commits)
             {
-                if (commit.IsListed)
+                if (commit.HasEvents)
                 {
                     Add(commit);
                 }
@@ -85,7 +85,7 @@ internal sealed class KeyCounts(long revision)
                 }
             }
 
-            foreach (var (_, key, difference) in _changes.Behind(revision))
+            foreach (var (_, key, difference) in _changes.After(revision))
             {
                 var part = PartOf(_starts, key);
                 if (part >= firstWhole && part <= lastWhole && _counts[part] != Unknown)
@@ -103,7 +103,7 @@ internal sealed class KeyCounts(long revision)
     {
         lock (_gate)
         {
-            return after < _changes.Since ? null : [.. _changes.Behind(after)
+            return after < _changes.Since ? null : [.. _changes.After(after)
                 .Where(change => change.Difference < 0 && change.Revision <= through && keys.Contains(change.Key))
                 .Select(static change => change.Key)];
         }
@@ -123,7 +123,7 @@ internal sealed class KeyCounts(long revision)
 
             var counts = parts.Select(static part => part.Count).ToArray();
             var starts = parts.Select(static part => part.Start).ToArray();
-            foreach (var (_, key, difference) in _changes.Behind(revision))
+            foreach (var (_, key, difference) in _changes.After(revision))
             {
                 if (keys.Contains(key))
                 {
@@ -146,8 +146,8 @@ internal sealed class KeyCounts(long revision)
                 continue;
             }
 
-            _changes.Add(commit.Revision, effect.Pair.Key, difference);
-            ref var count = ref _counts[PartOf(_starts, effect.Pair.Key)];
+            _changes.Add(commit.Revision, effect.KeyValue.Key, difference);
+            ref var count = ref _counts[PartOf(_starts, effect.KeyValue.Key)];
             if (count != Unknown)
             {
                 count += difference;

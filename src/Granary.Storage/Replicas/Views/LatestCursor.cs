@@ -34,14 +34,14 @@ internal sealed class LatestCursor(IStoreSnapshot snapshot, KeyRange keys, long 
         while (budget-- > 0)
         {
             var move = _cursor.TryMoveNext();
-            if (move != CursorMove.Pair)
+            if (move != CursorMove.KeyValue)
             {
                 return move;
             }
 
             if ((revision == long.MaxValue && deferred.Count == 0) || IsThere())
             {
-                return CursorMove.Pair;
+                return CursorMove.KeyValue;
             }
         }
 
@@ -81,7 +81,7 @@ internal sealed class LatestCursor(IStoreSnapshot snapshot, KeyRange keys, long 
     private bool IsThere()
     {
         var latest = LatestEntry.Read(_cursor.Value);
-        var (modRevision, lease) = KeyValueCodec.ReadModRevisionAndLease(latest.Pair);
+        var (modRevision, lease) = KeyValueCodec.ReadModRevisionAndLease(latest.KeyValue);
         if (modRevision <= revision)
         {
             (_past, _isInHistory) = (null, false);
@@ -89,8 +89,8 @@ internal sealed class LatestCursor(IStoreSnapshot snapshot, KeyRange keys, long 
         }
 
         _keyValue!.Clear();
-        _past = VersionChainCodec.Find(latest.VersionChain, KeyValueCodec.ReadRevisions(latest.Pair), revision);
-        _isInHistory = _past is null && ReadsHistory && KeyValueCodec.ReadCreateRevision(latest.Pair) <= revision;
+        _past = VersionChainCodec.Find(latest.VersionChain, KeyValueCodec.ReadRevisions(latest.KeyValue), revision);
+        _isInHistory = _past is null && ReadsHistory && KeyValueCodec.ReadCreateRevision(latest.KeyValue) <= revision;
         return _past is not null || _isInHistory;
     }
 
@@ -109,6 +109,6 @@ internal sealed class LatestCursor(IStoreSnapshot snapshot, KeyRange keys, long 
         }
 
         var entry = HistoryEntry.Read(_history.Value);
-        PastVersions.Copy(snapshot, PastVersions.Find(entry, revision)!.Value, entry.Pair, target);
+        PastVersions.Copy(snapshot, PastVersions.Find(entry, revision)!.Value, entry.KeyValue, target);
     }
 }

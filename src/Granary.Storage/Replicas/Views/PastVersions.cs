@@ -91,7 +91,7 @@ internal static class PastVersions
                 return null;
             }
 
-            Copy(snapshot, past, HistoryEntry.Read(history.Value).Pair, stored);
+            Copy(snapshot, past, HistoryEntry.Read(history.Value).KeyValue, stored);
         }
 
         return KeyValueCodec.Read(stored.Written, key);
@@ -102,7 +102,7 @@ internal static class PastVersions
         (PastVersion?)snapshot.Read(Family.Latest, key.Span, revision, static (stored, revision) =>
         {
             var latest = LatestEntry.Read(stored);
-            var put = KeyValueCodec.ReadRevisions(latest.Pair);
+            var put = KeyValueCodec.ReadRevisions(latest.KeyValue);
             return put.ModRevision > revision ? (object?)VersionChainCodec.Find(latest.VersionChain, put, revision) : null;
         });
 }

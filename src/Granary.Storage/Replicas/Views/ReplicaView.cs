@@ -53,7 +53,7 @@ public sealed class ReplicaView : IKeyspaceView, IDisposable
     public AuthState Auth => State.Auth;
 
     /// <summary>Whether the cleanup of a bulk deletion is in progress.</summary>
-    public bool HasUnfinishedDeletion => State.Deferred.Count > 0;
+    public bool HasUnfinishedDeletion => State.BulkDeletions.Count > 0;
 
     public LimitSet Limits => State.Limits;
 
@@ -86,7 +86,7 @@ public sealed class ReplicaView : IKeyspaceView, IDisposable
     /// <summary>The keys attached to a lease, in key order.</summary>
     public IEnumerable<ByteString> Attached(long lease, CancellationToken cancellationToken)
     {
-        using var cursor = _snapshot.Scan(Family.LeaseKeys, LeaseKey.Of(lease), LeaseKey.Behind(lease));
+        using var cursor = _snapshot.Scan(Family.LeaseKeys, LeaseKey.Of(lease), LeaseKey.After(lease));
         for (var scanned = 1; cursor.MoveOn(cancellationToken); scanned++)
         {
             if (scanned % EntriesPerCheck == 0)
@@ -105,7 +105,7 @@ public sealed class ReplicaView : IKeyspaceView, IDisposable
     {
         var start = new ByteWriter();
         LeaseKey.Write(start, lease, from.Span);
-        using var cursor = _snapshot.Scan(Family.LeaseKeys, start.Written, LeaseKey.Behind(lease));
+        using var cursor = _snapshot.Scan(Family.LeaseKeys, start.Written, LeaseKey.After(lease));
         for (var scanned = 0; cursor.MoveNext(); scanned++)
         {
             if (scanned >= EntriesPerCheck || IsAttached(cursor.Key))
@@ -119,7 +119,7 @@ public sealed class ReplicaView : IKeyspaceView, IDisposable
 
     public bool HasVeryManyAttached(long lease)
     {
-        using var cursor = _snapshot.Scan(Family.LeaseKeys, LeaseKey.Of(lease), LeaseKey.Behind(lease));
+        using var cursor = _snapshot.Scan(Family.LeaseKeys, LeaseKey.Of(lease), LeaseKey.After(lease));
         var scanned = 0;
         while (scanned <= MaxAttachedScanned && cursor.MoveNext())
         {
@@ -147,7 +147,7 @@ public sealed class ReplicaView : IKeyspaceView, IDisposable
     {
         var latest = FindNewest(key);
         return latest is not null && latest.ModRevision <= revision
-            && !DeferredBulkDeletion.Hide(State.Deferred, key.Span, latest.ModRevision, latest.Lease, revision) ? latest
+            && !DeferredBulkDeletion.Hide(State.BulkDeletions, key.Span, latest.ModRevision, latest.Lease, revision) ? latest
             : revision >= Revision ? null
             : PastVersions.ReadAt(_snapshot, key, revision);
     }
@@ -157,21 +157,21 @@ public sealed class ReplicaView : IKeyspaceView, IDisposable
         // At the current revision every current version qualifies, so its mod revision need not be checked.
         if (revision >= Revision)
         {
-            return new LatestCursor(_snapshot, keys, long.MaxValue, State.Deferred);
+            return new LatestCursor(_snapshot, keys, long.MaxValue, State.BulkDeletions);
         }
 
         // If the deletions since the revision are known, every other key is found among the current ones, without a scan of history.
         var deleted = HasUnfinishedDeletion ? null : _counts.Deleted(keys, revision, Revision);
-        var latest = new LatestCursor(_snapshot, keys, revision, State.Deferred) { ReadsHistory = deleted is not null };
+        var latest = new LatestCursor(_snapshot, keys, revision, State.BulkDeletions) { ReadsHistory = deleted is not null };
         return deleted is [] ? latest : new HistoricalCursor(latest, new SupersededCursor(_snapshot, keys, revision, deleted));
     }
 
     // While a bulk deletion is unfinished, it is unknown how many of its keys each part still contains.
-    public KeyCount Counted(KeyRange keys, long revision) => State.Deferred.Count > 0 ? new KeyCount(0, [keys]) : _counts.Count(keys, revision);
+    public KeyCount Counted(KeyRange keys, long revision) => State.BulkDeletions.Count > 0 ? new KeyCount(0, [keys]) : _counts.Count(keys, revision);
 
     public void Remember(KeyRange keys, long revision, IReadOnlyList<CountedPart> parts)
     {
-        if (State.Deferred.Count == 0)
+        if (State.BulkDeletions.Count == 0)
         {
             _counts.Remember(keys, revision, parts);
         }
@@ -185,19 +185,19 @@ public sealed class ReplicaView : IKeyspaceView, IDisposable
     {
         var end = last == long.MaxValue ? null : StoredEvent.Key(last + 1, 0);
         var start = StoredEvent.Key(from.Revision, from.Sub);
-        if (State.Deferred.Count == 0)
+        if (State.BulkDeletions.Count == 0)
         {
             return EventsInStore(start, end);
         }
 
         // The remaining events of an unfinished bulk deletion are not stored yet, so the deletion derives them.
         var events = Enumerable.Empty<StoredEvent>();
-        foreach (var deletion in State.Deferred)
+        foreach (var deletion in State.BulkDeletions)
         {
             if (deletion.Revision <= last && from.IsBefore(new EventPosition(deletion.Revision, deletion.EndSub)))
             {
                 events = events.Concat(EventsInStore(start, StoredEvent.Key(deletion.Revision, deletion.NextSub)))
-                    .Concat(deletion.Events(_snapshot, State.Deferred, from));
+                    .Concat(deletion.Events(_snapshot, State.BulkDeletions, from));
                 start = StoredEvent.Key(deletion.Revision, deletion.EndSub);
             }
         }
@@ -304,7 +304,7 @@ public sealed class ReplicaView : IKeyspaceView, IDisposable
     }
 
     private bool IsBeingDeleted(KeyRange keys) =>
-        State.Deferred.Any(deferred => keys.Contains(deferred.Deletion.Within.Start) || deferred.Deletion.Within.Contains(keys.Start));
+        State.BulkDeletions.Any(deferred => keys.Contains(deferred.Deletion.Within.Start) || deferred.Deletion.Within.Contains(keys.Start));
 
     private IEnumerable<StoredEvent> EventsInStore(byte[] start, byte[]? end)
     {
@@ -323,14 +323,14 @@ public sealed class ReplicaView : IKeyspaceView, IDisposable
     /// <summary>Whether a stored lease attachment is still valid, that is, no bulk deletion has deleted its key.</summary>
     private bool IsAttached(ReadOnlySpan<byte> leaseKey)
     {
-        if (State.Deferred.Count == 0)
+        if (State.BulkDeletions.Count == 0)
         {
             return true;
         }
 
         var key = leaseKey[LeaseKey.Length..];
         var newest = _snapshot.Read(Family.Latest, key, 0, static (stored, _) => KeyValueCodec.Read(LatestEntry.KeyValueOf(stored), ByteString.Empty, withValue: false));
-        return newest is not null && DeferredBulkDeletion.Find(State.Deferred, key, newest.ModRevision, newest.Lease) < 0;
+        return newest is not null && DeferredBulkDeletion.Find(State.BulkDeletions, key, newest.ModRevision, newest.Lease) < 0;
     }
 
     /// <summary>Whether a version survives the compaction.</summary>

@@ -62,7 +62,7 @@ public sealed class SizeCursor(ReplicaView view, KeyRange keys, long budget) : I
             Bytes = Key.Length + KeyValueCodec.ValueLength(stored);
             budget -= 1 + (Bytes / BytesPerUnit);
             var (modRevision, lease) = KeyValueCodec.ReadModRevisionAndLease(stored);
-            if (!DeferredBulkDeletion.Hide(view.State.Deferred, Key, modRevision, lease, long.MaxValue))
+            if (!DeferredBulkDeletion.Hide(view.State.BulkDeletions, Key, modRevision, lease, long.MaxValue))
             {
                 return true;
             }

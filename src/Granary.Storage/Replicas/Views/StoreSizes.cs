@@ -209,9 +209,9 @@ public sealed class StoreSizes
         while (history.MoveOn(cancellationToken))
         {
             cancellationToken.ThrowIfCancellationRequested();
-            if (HistoryEntry.Read(history.Value) is { Pair.IsEmpty: false } entry)
+            if (HistoryEntry.Read(history.Value) is { KeyValue.IsEmpty: false } entry)
             {
-                AddSuperseded(HistoryKey.Key(history.Key), entry.Pair, entry.End, retained);
+                AddSuperseded(HistoryKey.Key(history.Key), entry.KeyValue, entry.End, retained);
             }
         }
     }

@@ -81,7 +81,7 @@ internal sealed class SupersededCursor : IKeyValueCursor
             {
                 var move = _isUnderWay ? _cursor.TryMoveNext() : SeekNext(ref budget);
                 _isUnderWay = move == CursorMove.Paused;
-                if (move != CursorMove.Pair)
+                if (move != CursorMove.KeyValue)
                 {
                     return move;
                 }
@@ -102,7 +102,7 @@ internal sealed class SupersededCursor : IKeyValueCursor
                 HistoryKey.Write(_seekKey, _key, _revision);
                 var move = _cursor.TrySeek(_seekKey.Written);
                 _isUnderWay = move == CursorMove.Paused;
-                if (move != CursorMove.Pair)
+                if (move != CursorMove.KeyValue)
                 {
                     return move;
                 }
@@ -115,7 +115,7 @@ internal sealed class SupersededCursor : IKeyValueCursor
             {
                 _past = PastVersions.Find(HistoryEntry.Read(_cursor.Value), _revision)!.Value;
                 _keyValue.Clear();
-                return CursorMove.Pair;
+                return CursorMove.KeyValue;
             }
         }
 
@@ -140,7 +140,7 @@ internal sealed class SupersededCursor : IKeyValueCursor
         {
             if (_keyValue.Written.IsEmpty)
             {
-                PastVersions.Copy(_snapshot, _past, HistoryEntry.Read(_cursor.Value).Pair, _keyValue);
+                PastVersions.Copy(_snapshot, _past, HistoryEntry.Read(_cursor.Value).KeyValue, _keyValue);
             }
 
             return _keyValue.Written;

@@ -48,7 +48,7 @@ internal sealed class OverlayCursor : IStoreCursor
                 break;
             }
 
-            var (hasBelow, hasAbove) = (_belowMove == CursorMove.Pair, _next < _end);
+            var (hasBelow, hasAbove) = (_belowMove == CursorMove.KeyValue, _next < _end);
             if (!hasBelow && !hasAbove)
             {
                 return CursorMove.End;
@@ -63,7 +63,7 @@ internal sealed class OverlayCursor : IStoreCursor
             _current = order < 0 ? ChangeTable.None : _sorted[_next++];
             if (_current == ChangeTable.None || !_table.IsDeletion(_current))
             {
-                return CursorMove.Pair;
+                return CursorMove.KeyValue;
             }
         }
 

@@ -146,7 +146,7 @@ internal sealed unsafe class RocksCursor : IStoreCursor
 
     private bool HasSkipped(ReadOnlySpan<byte> key) =>
         _isAtSeekResult
-        && (_seekResult == CursorMove.End || (_seekResult == CursorMove.Pair && key.SequenceCompareTo(Key) <= 0))
+        && (_seekResult == CursorMove.End || (_seekResult == CursorMove.KeyValue && key.SequenceCompareTo(Key) <= 0))
         && key.SequenceCompareTo(_seekTarget!.Written) >= 0;
 
     private CursorMove SeekIterator(ReadOnlySpan<byte> key)
@@ -181,7 +181,7 @@ internal sealed unsafe class RocksCursor : IStoreCursor
         _pausedAt = null;
         if (Native.rocksdb_iter_valid(_iterator) != 0)
         {
-            return CursorMove.Pair;
+            return CursorMove.KeyValue;
         }
 
         byte* error = null;

@@ -9,7 +9,7 @@ using Granary.Storage.Stores.Rocks;
 namespace Granary.Storage.Tests;
 
 /// <summary>Reads cannot distinguish whether a write is in a table, in a table that is being drained, or in RocksDB.</summary>
-public sealed class LaggingStoreTests
+public sealed class WriteBufferStoreTests
 {
     // 16 entries.
     private const int SmallTableBytes = 2 << 10;
@@ -141,7 +141,7 @@ public sealed class LaggingStoreTests
     {
         using var place = new StorePlace(onDisk: true);
         Open(place, SmallTableBytes).Dispose();
-        using var store = new LaggingStore(new RocksStore(new RocksStoreOptions { Directory = place.StoreDirectory, ReadOnly = true }), SmallTableBytes);
+        using var store = new WriteBufferStore(new RocksStore(new RocksStoreOptions { Directory = place.StoreDirectory, ReadOnly = true }), SmallTableBytes);
         var taken = 0;
         Assert.Throws<RocksException>(() =>
         {
@@ -163,7 +163,7 @@ public sealed class LaggingStoreTests
     {
         using var place = new StorePlace(onDisk: true);
         var rocks = new RocksStore(new RocksStoreOptions { Directory = place.StoreDirectory });
-        using var store = new LaggingStore(rocks, 4 << 20);
+        using var store = new WriteBufferStore(rocks, 4 << 20);
         Put(store, 0, 1000);
         Assert.False(Has(rocks, 0));
         using (var snapshot = store.Snapshot())
@@ -179,7 +179,7 @@ public sealed class LaggingStoreTests
     {
         using var place = new StorePlace(onDisk: true);
         var rocks = new RocksStore(new RocksStoreOptions { Directory = place.StoreDirectory });
-        using var store = new LaggingStore(rocks, SmallTableBytes);
+        using var store = new WriteBufferStore(rocks, SmallTableBytes);
         var held = new List<IStoreSnapshot>();
         for (var number = 0; number < 3 * ChangeTables.MaxInUse; number++)
         {
@@ -264,7 +264,7 @@ public sealed class LaggingStoreTests
         }
     }
 
-    private static LaggingStore Open(StorePlace place, int tableBytes) =>
+    private static WriteBufferStore Open(StorePlace place, int tableBytes) =>
         new(new RocksStore(new RocksStoreOptions { Directory = place.StoreDirectory, ValueCacheBytes = 256 << 10 }), tableBytes);
 
     private static void Write(IStore store, Change[] changes)

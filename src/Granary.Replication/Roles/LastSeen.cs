@@ -4,7 +4,7 @@ namespace Granary.Replication.Roles;
 /// The time of an event's last occurrence, on a clock that keeps running while the machine is suspended. It is thread-safe.
 /// </summary>
 /// <param name="clock">Replaces that clock in a test.</param>
-public sealed class LastTime(TimeProvider? clock = null)
+public sealed class LastSeen(TimeProvider? clock = null)
 {
     private readonly TimeProvider _clock = clock ?? BootClock.Instance;
 
@@ -12,7 +12,7 @@ public sealed class LastTime(TimeProvider? clock = null)
     private long _at = long.MinValue;
 
     /// <summary>Records that the event occurred now.</summary>
-    public void Note() => Interlocked.Exchange(ref _at, _clock.GetTimestamp());
+    public void Mark() => Interlocked.Exchange(ref _at, _clock.GetTimestamp());
 
     /// <summary>Discards the last occurrence.</summary>
     public void Forget() => Interlocked.Exchange(ref _at, long.MinValue);

@@ -28,7 +28,7 @@ namespace Granary.Storage.Stores.Lagging;
 /// <item>A failed drain leaves its table frozen and readable. The next write retries the drain, and throws if it fails again.</item>
 /// </list>
 /// </remarks>
-public sealed class LaggingStore : IStore
+public sealed class WriteBufferStore : IStore
 {
     // A scan sorts the table entries that it can see. Above this number, the table is drained early to speed up later scans.
     private const int MaxSortedEntries = 256;
@@ -69,7 +69,7 @@ public sealed class LaggingStore : IStore
     /// The capacity of one table, in bytes of keys and values. A larger batch is written directly to RocksDB. So is a batch with a range
     /// deletion, and every batch while snapshots hold all tables.
     /// </param>
-    public LaggingStore(RocksStore store, int tableBytes)
+    public WriteBufferStore(RocksStore store, int tableBytes)
     {
         _store = store;
         _tables = new ChangeTables(tableBytes);

@@ -8,7 +8,7 @@ namespace Granary.Storage.Replicas;
 /// <summary>
 /// Iterates in key order over the unprocessed keys of a bulk deletion: those whose version is still stored as current, and those whose version was moved early.
 /// </summary>
-internal sealed class DeferredCursor : IDisposable
+internal sealed class BulkDeletionCursor : IDisposable
 {
     // The number of single steps toward the next attached key's version before the cursor seeks instead.
     private const int MaxSteps = 8;
@@ -34,7 +34,7 @@ internal sealed class DeferredCursor : IDisposable
     /// <param name="position">The first key to examine, not before the deletion's own position; empty to start at the first key.</param>
     /// <param name="snapshot">The store.</param>
     /// <param name="deferred">All unfinished bulk deletions.</param>
-    public DeferredCursor(
+    public BulkDeletionCursor(
         DeferredBulkDeletion deletion, ByteString position, IStoreSnapshot snapshot, IReadOnlyList<DeferredBulkDeletion> deferred)
     {
         _deletion = deletion;
@@ -48,7 +48,7 @@ internal sealed class DeferredCursor : IDisposable
         {
             var start = new ByteWriter();
             LeaseKey.Write(start, deletion.Deletion.Lease, position.Span);
-            _stored = snapshot.Scan(Family.LeaseKeys, start.Written, LeaseKey.Behind(deletion.Deletion.Lease));
+            _stored = snapshot.Scan(Family.LeaseKeys, start.Written, LeaseKey.After(deletion.Deletion.Lease));
             _keyValues = snapshot.Scan(Family.Latest, position.Span, null);
             _keyValuesLeft = _keyValues.MoveNext();
         }
@@ -106,13 +106,13 @@ internal sealed class DeferredCursor : IDisposable
             if (_deletion.Deletion.Keys is not null)
             {
                 (_storedModRevision, _storedLease) = KeyValueCodec.ReadModRevisionAndLease(LatestEntry.KeyValueOf(_stored.Value));
-                if (IsOwn(_stored.Key, _storedModRevision, _storedLease))
+                if (IsLocal(_stored.Key, _storedModRevision, _storedLease))
                 {
                     _storedKey = ByteString.CopyFrom(_stored.Key);
                     return;
                 }
             }
-            else if (ReadNewest(_stored.Key[LeaseKey.Length..]) && IsOwn(_stored.Key[LeaseKey.Length..], _storedModRevision, _storedLease))
+            else if (ReadNewest(_stored.Key[LeaseKey.Length..]) && IsLocal(_stored.Key[LeaseKey.Length..], _storedModRevision, _storedLease))
             {
                 _storedKey = ByteString.CopyFrom(_stored.Key[LeaseKey.Length..]);
                 return;
@@ -145,7 +145,7 @@ internal sealed class DeferredCursor : IDisposable
         return false;
     }
 
-    private bool IsOwn(ReadOnlySpan<byte> key, long modRevision, long lease) =>
+    private bool IsLocal(ReadOnlySpan<byte> key, long modRevision, long lease) =>
         DeferredBulkDeletion.Find(_deferred, key, modRevision, lease) is >= 0 and var at
         && _deferred[at].Revision == _deletion.Revision && _deferred[at].FirstSub == _deletion.FirstSub;
 }

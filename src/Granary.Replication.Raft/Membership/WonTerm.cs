@@ -7,7 +7,7 @@ namespace Granary.Replication.Raft.Membership;
 /// <param name="term">The term.</param>
 /// <param name="startIndex">An entry of the term that precedes all its records.</param>
 /// <param name="clock">Measures its age.</param>
-internal sealed class LeaderSeat(RaftTerm term, RaftIndex startIndex, TimeProvider clock)
+internal sealed class WonTerm(RaftTerm term, RaftIndex startIndex, TimeProvider clock)
 {
     private readonly long _wonAt = clock.GetTimestamp();
     private readonly TaskCompletionSource<ulong> _preferred = new(TaskCreationOptions.RunContinuationsAsynchronously);

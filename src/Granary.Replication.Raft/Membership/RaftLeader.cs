@@ -15,7 +15,7 @@ namespace Granary.Replication.Raft.Membership;
 /// Raft may elect a member that cannot serve clients: a witness, or a member that is starting or stopping. Such a leader is needed when it has the newest
 /// entries, or when no silo has started yet. It replicates the log, and resigns as soon as a member that can serve has caught up.
 /// </remarks>
-internal sealed class Leadership(
+internal sealed class RaftLeader(
     RaftOptions options,
     RaftLog log,
     ClusterView view,
@@ -25,17 +25,17 @@ internal sealed class Leadership(
     VoterAlignment alignment,
     Func<RaftTerm, CancellationToken, MemberFeeds> newFeeds)
 {
-    private volatile LeaderSeat? _seat;
+    private volatile WonTerm? _won;
     private volatile bool _hasStopped;
 
     /// <summary>This member's current term; null if it is not the leader.</summary>
-    public LeaderSeat? Seat => _seat is { Term.Lost.IsCancellationRequested: false } seat ? seat : null;
+    public WonTerm? Won => _won is { Term.TermEnded.IsCancellationRequested: false } won ? won : null;
 
     /// <summary>When the role loop was last able to claim a term.</summary>
-    public LastTime LastReady { get; } = new();
+    public LastSeen LastReady { get; } = new();
 
     /// <summary>When another voter last reached this one. A follower does so once per heartbeat interval.</summary>
-    public LastTime LastReached { get; } = new();
+    public LastSeen LastReached { get; } = new();
 
     public bool IsReady => !_hasStopped && LastReady.IsWithin(options.Times.ElectionTimeout);
 
@@ -47,58 +47,58 @@ internal sealed class Leadership(
         while (true)
         {
             var term = await node.WaitForLeadership(stopping);
-            using var over = CancellationTokenSource.CreateLinkedTokenSource(term.Lost, stopping);
+            using var termEnded = CancellationTokenSource.CreateLinkedTokenSource(term.TermEnded, stopping);
             var (index, committedTerm) = log.LastCommitted;
             if (committedTerm == term.Number)
             {
                 // This member serves nothing before it has applied these entries, and no earlier leader still does.
                 published.Publish(index, term.Number);
-                _seat = new LeaderSeat(term, index, options.Clock);
+                _won = new WonTerm(term, index, options.Clock);
                 published.Wake();
-                await Lead(_seat, over.Token);
+                await Lead(_won, termEnded.Token);
             }
 
-            await Task.Delay(Timeout.Infinite, over.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await Task.Delay(Timeout.Infinite, termEnded.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             stopping.ThrowIfCancellationRequested();
         }
     }
 
     /// <summary>Reads or swaps the cluster state. Returns null if this member is not the leader, or the outcome is unknown.</summary>
-    public async Task<StateResult?> Handle(PeerRequest request) => Seat is { } seat ? await states.Handle(seat.Term, request) : null;
+    public async Task<StateResult?> Handle(PeerRequest request) => Won is { } won ? await states.Handle(won.Term, request) : null;
 
     /// <summary>Ends the role loop's use of a term, and resigns if there is a successor.</summary>
-    /// <param name="seat">The term.</param>
+    /// <param name="won">The term.</param>
     /// <param name="successor">The next leader, or 0 for any member that can serve.</param>
-    public async Task Release(LeaderSeat seat, ulong successor)
+    public async Task Release(WonTerm won, ulong successor)
     {
-        await (successor == 0 ? HandOver(seat) : handover.To(seat.Term, successor));
-        seat.Release();
+        await (successor == 0 ? HandOver(won) : handover.To(won.Term, successor));
+        won.Release();
     }
 
     /// <summary>Resigns in favor of any voter, because this member is about to stop.</summary>
-    public Task Leave() => Seat is { } seat ? handover.ToAnyVoter(seat.Term, mustBeReady: false) : Task.CompletedTask;
+    public Task Leave() => Won is { } won ? handover.ToAnyVoter(won.Term, mustBeReady: false) : Task.CompletedTask;
 
     /// <summary>Resigns if a voter that can serve has caught up.</summary>
-    public Task HandOver(LeaderSeat seat) => handover.ToAnyVoter(seat.Term, mustBeReady: true);
+    public Task HandOver(WonTerm won) => handover.ToAnyVoter(won.Term, mustBeReady: true);
 
-    private async Task Lead(LeaderSeat seat, CancellationToken over)
+    private async Task Lead(WonTerm won, CancellationToken termEnded)
     {
-        await using var feeds = newFeeds(seat.Term, over);
+        await using var feeds = newFeeds(won.Term, termEnded);
         var unreachable = 0;
-        while (!over.IsCancellationRequested)
+        while (!termEnded.IsCancellationRequested)
         {
             var changed = states.NextChange;
             feeds.Update();
             try
             {
-                await alignment.Align(seat.Term, over);
+                await alignment.Align(won.Term, termEnded);
 
                 // Twice in a row, because a process that was paused has not read its followers' requests yet.
-                unreachable = IsUnreachable(seat) ? unreachable + 1 : 0;
-                var staysUnclaimed = seat.IsFree && (!IsReady || seat.Age > options.Times.RequestTimeout);
-                if (seat.IsReleased || staysUnclaimed || unreachable > 1)
+                unreachable = IsUnreachable(won) ? unreachable + 1 : 0;
+                var staysUnclaimed = won.IsFree && (!IsReady || won.Age > options.Times.RequestTimeout);
+                if (won.IsReleased || staysUnclaimed || unreachable > 1)
                 {
-                    await HandOver(seat);
+                    await HandOver(won);
                 }
             }
             catch (Exception exception) when (exception is EtcdException or OperationCanceledException)
@@ -106,17 +106,17 @@ internal sealed class Leadership(
                 // The term is over, or a new voter has fallen behind again.
             }
 
-            await changed.WaitAsync(options.Times.HeartbeatInterval, over).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await changed.WaitAsync(options.Times.HeartbeatInterval, termEnded).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
     }
 
     // Replication uses the leader's own connections, so it continues while the followers cannot connect to forward their writes. They must be a majority alone.
-    private bool IsUnreachable(LeaderSeat seat)
+    private bool IsUnreachable(WonTerm won)
     {
         // Followers of earlier versions call only once a second.
         var timeout = view.Known.Version >= ClusterVersion.WriteOrigins ? options.Times.ElectionTimeout : options.Times.RequestTimeout;
         var voters = log.Voters.Ids;
-        return seat.Age > timeout && !LastReached.IsWithin(timeout)
-            && voters.Count(id => id != options.MemberId && seat.Term.IsActive(id)) > voters.Count / 2;
+        return won.Age > timeout && !LastReached.IsWithin(timeout)
+            && voters.Count(id => id != options.MemberId && won.Term.IsActive(id)) > voters.Count / 2;
     }
 }

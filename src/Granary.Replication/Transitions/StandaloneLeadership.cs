@@ -5,17 +5,17 @@ using Granary.Storage.Replicas;
 namespace Granary.Replication.Transitions;
 
 /// <summary>The leadership of a single server. It is the leader until it grows into a cluster, whose leadership then applies.</summary>
-public sealed class SoleLeadership : ILeadership, IDisposable
+public sealed class StandaloneLeadership : ILeadership, IDisposable
 {
     private readonly KnownLeader _own = new();
     private readonly ICommitLog _log;
     private volatile ILeadership? _cluster;
 
-    public SoleLeadership(Replica replica, ICommitLog log)
+    public StandaloneLeadership(Replica replica, ICommitLog log)
     {
         _log = log;
         var state = replica.State;
-        _own.Begin(state.Term, state.LeaderId, state.MemberId, "", isOwn: true);
+        _own.Begin(state.Term, state.LeaderId, state.MemberId, "", isLocal: true);
     }
 
     public ulong MemberId => _own.Leader.MemberId;

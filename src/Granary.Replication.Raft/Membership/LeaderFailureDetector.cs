@@ -8,7 +8,7 @@ using Granary.Replication.Raft.Wire;
 namespace Granary.Replication.Raft.Membership;
 
 /// <summary>A follower's checks of its leader. They start an election sooner than the library's random timer would.</summary>
-internal sealed class LeaderWatch(RaftNode node, LeaderContact contact, PeerClient client, PeerGate gate, ClusterTimes times)
+internal sealed class LeaderFailureDetector(RaftNode node, LeaderContact contact, PeerClient client, PeerGate gate, ClusterTimes times)
 {
     private readonly Channel<LeaderContact.Sender> _suspected =
         Channel.CreateBounded<LeaderContact.Sender>(new BoundedChannelOptions(1) { FullMode = BoundedChannelFullMode.DropOldest });

@@ -15,7 +15,7 @@ using Microsoft.Extensions.Logging;
 namespace Granary.Replication.Raft;
 
 /// <summary>The ways in which a data directory becomes that of a member: by founding a cluster, by joining one, or by growing from a single server.</summary>
-public static partial class Founding
+public static partial class Bootstrap
 {
     // Exceeds the changes that the lost members can have made, so that none of their states is taken for a later one.
     private const long ForcedSequenceJump = 1 << 20;
@@ -55,9 +55,9 @@ public static partial class Founding
             return;
         }
 
-        if (options.InitialCluster.ObjectionTo(options.Name, options.PeerUrls) is { } objection)
+        if (options.InitialCluster.ErrorOf(options.Name, options.PeerUrls) is { } error)
         {
-            throw new EngineFailedException(objection);
+            throw new EngineFailedException(error);
         }
 
         if ((options.IsJoining || options.IsWitness) && options.InitialCluster.Members.Count == 1)
@@ -129,7 +129,7 @@ public static partial class Founding
         }
 
         var others = state.Members.Where(row => row.Id != self.Id).ToList();
-        others.ForEach(row => state.Expel(row.Id));
+        others.ForEach(row => state.RemoveMember(row.Id));
         self.IsLearner = false;
         self.IsLeaving = false;
         state.Sequence = state.Sequence + ForcedSequenceJump;
@@ -200,12 +200,12 @@ public static partial class Founding
     private static async Task<(StateResult? Found, string? Failure)> Discover(RaftEngineOptions options, CancellationToken cancellationToken)
     {
         var urls = options.InitialCluster.Members.Where(member => member.Name != options.Name).SelectMany(static member => member.Urls);
-        var responses = await Task.WhenAll(urls.Select(url => Ask(options, url, cancellationToken)));
+        var responses = await Task.WhenAll(urls.Select(url => Invoke(options, url, cancellationToken)));
         var found = responses.Select(static response => response.State).OfType<StateResult>().MaxBy(static state => (state.IsConfirmed, state.Cluster.Sequence));
         return (found, found is null ? string.Join("; ", responses.Select(static response => response.Failure)) : null);
     }
 
-    private static async Task<(StateResult? State, string? Failure)> Ask(RaftEngineOptions options, string url, CancellationToken cancellationToken)
+    private static async Task<(StateResult? State, string? Failure)> Invoke(RaftEngineOptions options, string url, CancellationToken cancellationToken)
     {
         using var deadline = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
         deadline.CancelAfter(TimeSpan.FromSeconds(5));

@@ -1,7 +1,7 @@
 namespace Granary.Replication.Postgres;
 
 /// <summary>The information that determines whether this process should write a base snapshot.</summary>
-internal interface ISnapshotDuty
+internal interface ISnapshotTrigger
 {
     /// <summary>The size of the records that this process has appended, or applied as a follower, since it started.</summary>
     long SeenBytes { get; }

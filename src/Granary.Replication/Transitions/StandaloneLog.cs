@@ -5,7 +5,7 @@ using Granary.Storage.Replicas;
 namespace Granary.Replication.Transitions;
 
 /// <summary>The commit log of a single server, and after it has grown into a cluster, that of the member.</summary>
-public sealed class SoleLog(CommitLog own) : ICommitLog
+public sealed class StandaloneLog(CommitLog own) : ICommitLog
 {
     private volatile ICommitLog _current = own;
 
@@ -15,7 +15,7 @@ public sealed class SoleLog(CommitLog own) : ICommitLog
 
     public Task Failed => _current.Failed;
 
-    public string? Shortage => _current.Shortage;
+    public string? NoSpaceReason => _current.NoSpaceReason;
 
     public bool IsLeading => _current.IsLeading;
 

@@ -4,7 +4,7 @@ namespace Granary.Client;
 /// One contender for a lock or an election. Each contender creates a key under the name, attached to its lease, and the key with the lowest
 /// create revision wins. The keys have the format of etcd's own clients, so all clients exclude each other.
 /// </summary>
-internal sealed class Contest(IGranaryClient client, Bytes name, GranaryLease lease)
+internal sealed class Contender(IGranaryClient client, Bytes name, GranaryLease lease)
 {
     private static readonly TimeSpan MonitorRetryInterval = TimeSpan.FromSeconds(1);
 

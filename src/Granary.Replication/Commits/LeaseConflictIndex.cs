@@ -6,22 +6,22 @@ namespace Granary.Replication.Commits;
 /// Tracks the log index at which each lease was last granted or revoked, and at which its set of keys last changed. A batch that read one
 /// of these facts at an earlier index conflicts.
 /// </summary>
-internal sealed class LeaseFences
+internal sealed class LeaseConflictIndex
 {
     private const int MaxEntries = 200_000;
 
     private readonly Dictionary<long, RecordIndex> _changed = [];
-    private readonly Dictionary<long, RecordIndex> _touched = [];
+    private readonly Dictionary<long, RecordIndex> _keysWritten = [];
 
     // The entries up to this index were discarded to bound memory. A batch that involves leases and was evaluated earlier conflicts.
     private RecordIndex _forgotten;
 
     /// <summary>Whether the leases that a batch depends on are unchanged.</summary>
-    /// <param name="facts">The batch's read set of leases.</param>
+    /// <param name="leases">The batch's read set of leases.</param>
     /// <param name="evaluatedAt">The applied index of the state on which the batch was evaluated.</param>
-    public bool Hold(LeaseFacts facts, RecordIndex evaluatedAt)
+    public bool IsUnchanged(LeaseReadWriteSet leases, RecordIndex evaluatedAt)
     {
-        if (facts.IsEmpty)
+        if (leases.IsEmpty)
         {
             return true;
         }
@@ -31,7 +31,7 @@ internal sealed class LeaseFences
             return false;
         }
 
-        foreach (var lease in facts.Looked)
+        foreach (var lease in leases.Read)
         {
             if (_changed.GetValueOrDefault(lease) > evaluatedAt)
             {
@@ -39,9 +39,9 @@ internal sealed class LeaseFences
             }
         }
 
-        foreach (var lease in facts.Read)
+        foreach (var lease in leases.KeysRead)
         {
-            if (_touched.GetValueOrDefault(lease) > evaluatedAt)
+            if (_keysWritten.GetValueOrDefault(lease) > evaluatedAt)
             {
                 return false;
             }
@@ -51,11 +51,11 @@ internal sealed class LeaseFences
     }
 
     /// <summary>Records the lease changes of a sequenced batch.</summary>
-    public void Note(LeaseFacts facts, IReadOnlyList<LeaseChange> changes, RecordIndex index)
+    public void Add(LeaseReadWriteSet leases, IReadOnlyList<LeaseChange> changes, RecordIndex index)
     {
-        foreach (var lease in facts.Touched)
+        foreach (var lease in leases.KeysWritten)
         {
-            _touched[lease] = index;
+            _keysWritten[lease] = index;
         }
 
         foreach (var change in changes)
@@ -63,10 +63,10 @@ internal sealed class LeaseFences
             _changed[change.Id] = index;
         }
 
-        if (_changed.Count + _touched.Count > MaxEntries)
+        if (_changed.Count + _keysWritten.Count > MaxEntries)
         {
             _changed.Clear();
-            _touched.Clear();
+            _keysWritten.Clear();
             _forgotten = index;
         }
     }

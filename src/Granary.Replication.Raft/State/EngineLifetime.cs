@@ -3,7 +3,7 @@ using Granary.Replication.Engines;
 namespace Granary.Replication.Raft.State;
 
 /// <summary>The events that end an engine's useful life. Only the first failure is kept.</summary>
-internal sealed class EngineOutcome : IDisposable
+internal sealed class EngineLifetime : IDisposable
 {
     private readonly TaskCompletionSource<string> _failed = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private readonly CancellationTokenSource _ended = new();

@@ -16,7 +16,7 @@ namespace Granary.Api.Membership;
 /// added.
 /// </summary>
 /// <param name="growth">Null if the server has no data directory, and so cannot grow.</param>
-internal sealed class SoleMember(
+internal sealed class StandaloneMember(
     Replica replica, ICommitLog log, LocalMember member, IBoundPorts ports, ApiOptions options, IClusterGrowth? growth = null) : IMembers
 {
     public int Version => Cluster?.Version ?? ClusterVersion.Supported;
