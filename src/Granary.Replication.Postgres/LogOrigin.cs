@@ -1,7 +1,7 @@
 using Granary.Mvcc;
 using Granary.Replication.Engines;
 using Granary.Storage.Copies;
-using Granary.Storage.Replicas;
+using Granary.Storage.Replicas.Records;
 using Granary.Storage.Stores;
 using Microsoft.Extensions.Logging;
 

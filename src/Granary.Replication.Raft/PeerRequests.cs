@@ -1,12 +1,9 @@
 using Granary.Replication.Engines;
+using Granary.Replication.Raft.Cluster;
 using Granary.Replication.Raft.Consensus;
-using Granary.Replication.Raft.Membership;
+using Granary.Replication.Raft.Log;
 using Granary.Replication.Raft.Network;
-using Granary.Replication.Raft.Records;
 using Granary.Replication.Raft.Snapshots;
-using Granary.Replication.Raft.State;
-using Granary.Replication.Raft.Storage;
-using Granary.Replication.Raft.Transport;
 using Granary.Replication.Raft.Wire;
 
 namespace Granary.Replication.Raft;

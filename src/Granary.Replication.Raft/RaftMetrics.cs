@@ -1,7 +1,7 @@
 using System.Diagnostics.Metrics;
 using System.Globalization;
 using Granary.Replication.Commits;
-using Granary.Replication.Raft.Membership;
+using Granary.Replication.Raft.Cluster;
 
 namespace Granary.Replication.Raft;
 

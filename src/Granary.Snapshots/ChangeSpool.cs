@@ -1,7 +1,7 @@
 using Granary.Protos;
 using Granary.Snapshots.Ordering;
 using Granary.Storage.Copies;
-using Granary.Storage.Replicas;
+using Granary.Storage.Replicas.Versions;
 
 namespace Granary.Snapshots;
 

@@ -2,7 +2,8 @@ using Google.Protobuf;
 using Granary.Protos;
 using Granary.Snapshots.Ordering;
 using Granary.Storage.Copies;
-using Granary.Storage.Replicas;
+using Granary.Storage.Replicas.Records;
+using Granary.Storage.Replicas.Versions;
 using Granary.Storage.Stores;
 
 namespace Granary.Snapshots;

@@ -3,9 +3,10 @@ using Granary.Mvcc.Keys;
 using Granary.Storage.Binary;
 using Granary.Storage.Copies;
 using Granary.Storage.Replicas;
+using Granary.Storage.Replicas.Records;
 using Granary.Storage.Stores;
-using Granary.Storage.Stores.Lagging;
 using Granary.Storage.Stores.Rocks;
+using Granary.Storage.Stores.WriteBuffer;
 
 namespace Granary.Snapshots;
 

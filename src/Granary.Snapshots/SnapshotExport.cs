@@ -6,7 +6,8 @@ using Google.Protobuf;
 using Granary.Snapshots.Bolt;
 using Granary.Snapshots.Ordering;
 using Granary.Storage.Copies;
-using Granary.Storage.Replicas;
+using Granary.Storage.Replicas.Records;
+using Granary.Storage.Replicas.Views;
 
 namespace Granary.Snapshots;
 

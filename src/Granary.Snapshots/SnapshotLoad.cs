@@ -4,7 +4,8 @@ using Granary.Mvcc.Limits;
 using Granary.Protos;
 using Granary.Snapshots.Bolt;
 using Granary.Storage.Copies;
-using Granary.Storage.Replicas;
+using Granary.Storage.Replicas.Records;
+using Granary.Storage.Replicas.Versions;
 using Granary.Storage.Stores;
 
 namespace Granary.Snapshots;

@@ -2,7 +2,7 @@ using System.IO.Hashing;
 using Granary.Files;
 using Granary.Snapshots.Bolt;
 using Granary.Storage.Copies;
-using Granary.Storage.Replicas;
+using Granary.Storage.Replicas.Versions;
 
 namespace Granary.Snapshots;
 

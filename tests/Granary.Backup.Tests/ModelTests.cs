@@ -5,6 +5,7 @@ using Granary.Mvcc.Evaluation;
 using Granary.Mvcc.Keys;
 using Granary.Protos.Admin;
 using Granary.Storage.Replicas;
+using Granary.Storage.Replicas.Views;
 using Granary.Storage.Stores.Rocks;
 
 namespace Granary.Backup.Tests;

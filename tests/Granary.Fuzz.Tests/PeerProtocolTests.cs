@@ -1,7 +1,6 @@
 using Google.Protobuf;
+using Granary.Replication.Raft.Log;
 using Granary.Replication.Raft.Network;
-using Granary.Replication.Raft.Records;
-using Granary.Replication.Raft.Storage;
 using Granary.Replication.Raft.Wire;
 
 namespace Granary.Fuzz.Tests;

@@ -1,7 +1,7 @@
 using Granary.Grains.KeyRanges;
 using Granary.Grains.Leases;
 using Granary.Grains.Watches;
-using Granary.Storage.Replicas;
+using Granary.Storage.Replicas.Views;
 
 namespace Granary.Grains.Tests;
 

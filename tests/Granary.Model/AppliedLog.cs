@@ -4,6 +4,7 @@ using Granary.Mvcc.Evaluation;
 using Granary.Mvcc.Keys;
 using Granary.Storage.Binary;
 using Granary.Storage.Replicas;
+using Granary.Storage.Replicas.Records;
 
 namespace Granary.Model;
 

@@ -2,8 +2,7 @@ using Granary.Mvcc.Errors;
 using Granary.Raft.Tests.Simulation;
 using Granary.Replication;
 using Granary.Replication.Raft.Consensus;
-using Granary.Replication.Raft.Storage;
-using Granary.Replication.Raft.Transport;
+using Granary.Replication.Raft.Log;
 
 namespace Granary.Raft.Tests;
 

@@ -1,4 +1,4 @@
-using Granary.Replication.Raft.State;
+using Granary.Replication.Raft.Cluster;
 using Granary.Replication.Raft.Wire;
 
 namespace Granary.Raft.Tests;

@@ -1,6 +1,6 @@
 using Granary.Raft.Tests.Simulation;
 using Granary.Replication.Engines;
-using Granary.Replication.Raft.Transport;
+using Granary.Replication.Raft.Consensus;
 
 namespace Granary.Raft.Tests;
 

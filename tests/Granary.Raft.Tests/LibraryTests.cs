@@ -5,10 +5,10 @@ using Granary.Mvcc.Errors;
 using Granary.Raft.Tests.Simulation;
 using Granary.Replication;
 using Granary.Replication.Engines;
-using Granary.Replication.Raft.Library;
-using Granary.Replication.Raft.Startup;
-using Granary.Replication.Raft.Storage;
-using Granary.Replication.Raft.Transport;
+using Granary.Replication.Raft.Cluster;
+using Granary.Replication.Raft.Consensus;
+using Granary.Replication.Raft.Consensus.DotNext;
+using Granary.Replication.Raft.Log;
 using Granary.TestSupport;
 using Microsoft.Extensions.Logging.Abstractions;
 

@@ -1,4 +1,4 @@
-using Granary.Replication.Raft.Storage;
+using Granary.Replication.Raft.Log;
 
 namespace Granary.Raft.Tests;
 

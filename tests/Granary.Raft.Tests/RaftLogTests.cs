@@ -1,6 +1,6 @@
 using Granary.Log.Segments;
 using Granary.Replication;
-using Granary.Replication.Raft.Storage;
+using Granary.Replication.Raft.Log;
 using Microsoft.Extensions.Logging.Abstractions;
 
 namespace Granary.Raft.Tests;

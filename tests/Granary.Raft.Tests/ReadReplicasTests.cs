@@ -1,6 +1,5 @@
 using Granary.Replication.Engines;
-using Granary.Replication.Raft.Membership;
-using Granary.Replication.Raft.Startup;
+using Granary.Replication.Raft.Cluster;
 using Granary.Replication.Raft.Wire;
 
 namespace Granary.Raft.Tests;

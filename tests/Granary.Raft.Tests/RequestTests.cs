@@ -3,10 +3,8 @@ using DotNext.Net.Cluster.Consensus.Raft;
 using Granary.Raft.Tests.Simulation;
 using Granary.Replication.Engines;
 using Granary.Replication.Raft.Consensus;
-using Granary.Replication.Raft.Library;
-using Granary.Replication.Raft.Startup;
-using Granary.Replication.Raft.Storage;
-using Granary.Replication.Raft.Transport;
+using Granary.Replication.Raft.Consensus.DotNext;
+using Granary.Replication.Raft.Log;
 using Microsoft.Extensions.Logging.Abstractions;
 
 namespace Granary.Raft.Tests;

@@ -1,6 +1,6 @@
 using Granary.Raft.Tests.Simulation;
-using Granary.Replication.Raft.Storage;
-using Granary.Replication.Raft.Transport;
+using Granary.Replication.Raft.Consensus;
+using Granary.Replication.Raft.Log;
 
 namespace Granary.Raft.Tests;
 

@@ -1,6 +1,6 @@
 using System.Collections.Concurrent;
 using Granary.Raft.Tests.Simulation;
-using Granary.Replication.Raft.Transport;
+using Granary.Replication.Raft.Consensus;
 
 namespace Granary.Raft.Tests;
 

@@ -1,9 +1,9 @@
 using Granary.Log.Segments;
 using Granary.Replication.Engines;
 using Granary.Replication.Raft;
+using Granary.Replication.Raft.Cluster;
+using Granary.Replication.Raft.Log;
 using Granary.Replication.Raft.Network;
-using Granary.Replication.Raft.Startup;
-using Granary.Replication.Raft.State;
 using Granary.Replication.Raft.Wire;
 using Granary.Replication.Roles;
 using Granary.Storage.Stores.Memory;

@@ -1,4 +1,5 @@
 using Granary.Grains.KeyRanges;
+using Granary.Grains.KeyRanges.CrossRange;
 using Granary.Hosting;
 using Granary.Hosting.Data;
 using Granary.Protos;

@@ -2,6 +2,7 @@ using Google.Protobuf;
 using Granary.Model;
 using Granary.Protos;
 using Granary.Storage.Replicas;
+using Granary.Storage.Replicas.Feed;
 using Granary.Storage.Stores.Memory;
 
 namespace Granary.Storage.Tests;

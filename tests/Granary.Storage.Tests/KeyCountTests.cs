@@ -5,6 +5,7 @@ using Granary.Model;
 using Granary.Mvcc.Evaluation;
 using Granary.Protos;
 using Granary.Storage.Replicas;
+using Granary.Storage.Replicas.Views;
 using Granary.Storage.Stores.Memory;
 
 namespace Granary.Storage.Tests;

@@ -3,6 +3,7 @@ using Granary.Model;
 using Granary.Mvcc.Evaluation;
 using Granary.Storage.Copies;
 using Granary.Storage.Replicas;
+using Granary.Storage.Replicas.Records;
 
 namespace Granary.Storage.Tests;
 

@@ -8,6 +8,9 @@ using Granary.Snapshots;
 using Granary.Snapshots.Ordering;
 using Granary.Storage.Copies;
 using Granary.Storage.Replicas;
+using Granary.Storage.Replicas.Records;
+using Granary.Storage.Replicas.Versions;
+using Granary.Storage.Replicas.Views;
 using Granary.Storage.Stores;
 
 namespace Granary.Storage.Tests;

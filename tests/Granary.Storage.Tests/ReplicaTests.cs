@@ -4,6 +4,7 @@ using Granary.Model;
 using Granary.Mvcc.Evaluation;
 using Granary.Protos;
 using Granary.Storage.Replicas;
+using Granary.Storage.Replicas.Records;
 using Granary.Storage.Stores;
 
 namespace Granary.Storage.Tests;

@@ -3,6 +3,8 @@ using Google.Protobuf;
 using Granary.Model;
 using Granary.Protos;
 using Granary.Storage.Replicas;
+using Granary.Storage.Replicas.Records;
+using Granary.Storage.Replicas.Versions;
 using Granary.Storage.Stores;
 
 namespace Granary.Storage.Tests;

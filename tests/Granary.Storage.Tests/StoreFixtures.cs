@@ -1,7 +1,7 @@
 using Granary.Storage.Stores;
-using Granary.Storage.Stores.Lagging;
 using Granary.Storage.Stores.Memory;
 using Granary.Storage.Stores.Rocks;
+using Granary.Storage.Stores.WriteBuffer;
 
 namespace Granary.Storage.Tests;
 

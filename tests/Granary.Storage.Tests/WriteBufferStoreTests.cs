@@ -2,9 +2,9 @@ using System.Buffers.Binary;
 using CsCheck;
 using Granary.Mvcc.Evaluation;
 using Granary.Storage.Stores;
-using Granary.Storage.Stores.Lagging;
 using Granary.Storage.Stores.Memory;
 using Granary.Storage.Stores.Rocks;
+using Granary.Storage.Stores.WriteBuffer;
 
 namespace Granary.Storage.Tests;
 

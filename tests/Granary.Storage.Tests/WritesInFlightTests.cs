@@ -5,6 +5,8 @@ using Granary.Mvcc.Keys;
 using Granary.Protos;
 using Granary.Storage.Binary;
 using Granary.Storage.Replicas;
+using Granary.Storage.Replicas.Outcomes;
+using Granary.Storage.Replicas.Records;
 using Granary.Storage.Stores.Memory;
 
 namespace Granary.Storage.Tests;

@@ -3,6 +3,7 @@ using Granary.Grains.Hosting;
 using Granary.Model;
 using Granary.Protos;
 using Granary.Storage.Replicas;
+using Granary.Storage.Replicas.Records;
 using Granary.Storage.Stores.Memory;
 using Granary.Streams.SiloStream;
 using Granary.TestSupport;

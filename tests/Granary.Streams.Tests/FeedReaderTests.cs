@@ -1,5 +1,5 @@
 using System.Threading.Channels;
-using Granary.Storage.Replicas;
+using Granary.Storage.Replicas.Feed;
 using Granary.Streams.Reading;
 
 namespace Granary.Streams.Tests;

@@ -4,6 +4,8 @@ using Granary.Mvcc.Keys;
 using Granary.Storage.Binary;
 using Granary.Storage.Migrations;
 using Granary.Storage.Replicas;
+using Granary.Storage.Replicas.Versions;
+using Granary.Storage.Replicas.Views;
 using Granary.Storage.Stores;
 using Granary.Storage.Stores.Memory;
 

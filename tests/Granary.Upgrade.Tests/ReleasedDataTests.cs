@@ -1,6 +1,7 @@
 using Google.Protobuf;
 using Granary.Storage.Migrations;
 using Granary.Storage.Replicas;
+using Granary.Storage.Replicas.Records;
 using Granary.Storage.Stores.Rocks;
 using Grpc.Core;
 

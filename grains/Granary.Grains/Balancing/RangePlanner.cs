@@ -2,7 +2,7 @@ using Google.Protobuf;
 using Granary.Grains.Usage;
 using Granary.Mvcc.Keys;
 using Granary.Mvcc.Policies;
-using Granary.Storage.Replicas;
+using Granary.Storage.Replicas.Views;
 
 namespace Granary.Grains.Balancing;
 

@@ -1,5 +1,7 @@
 using Granary.Grains.Balancing;
 using Granary.Grains.KeyRanges;
+using Granary.Grains.KeyRanges.CrossRange;
+using Granary.Grains.KeyRanges.Reads;
 using Granary.Grains.Leases;
 using Granary.Grains.Maintenance;
 using Granary.Grains.Placement;

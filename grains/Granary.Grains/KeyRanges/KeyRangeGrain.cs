@@ -1,3 +1,5 @@
+using Granary.Grains.KeyRanges.Batches;
+using Granary.Grains.KeyRanges.CrossRange;
 using Granary.Grains.Placement;
 using Granary.Mvcc.Auth;
 using Granary.Mvcc.Errors;

@@ -1,5 +1,6 @@
 using System.Diagnostics;
 using Google.Protobuf;
+using Granary.Grains.KeyRanges.Reads;
 using Granary.Grains.Placement;
 using Granary.Grains.Tracing;
 using Granary.Mvcc.Auth;
@@ -7,6 +8,7 @@ using Granary.Mvcc.Errors;
 using Granary.Mvcc.Evaluation;
 using Granary.Protos;
 using Granary.Storage.Replicas;
+using Granary.Storage.Replicas.Views;
 using Orleans.Concurrency;
 using Orleans.GrainDirectory;
 

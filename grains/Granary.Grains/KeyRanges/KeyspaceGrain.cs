@@ -1,4 +1,6 @@
 using Google.Protobuf;
+using Granary.Grains.KeyRanges.Batches;
+using Granary.Grains.KeyRanges.CrossRange;
 using Granary.Grains.Placement;
 using Granary.Mvcc.Auth;
 using Granary.Mvcc.Errors;
@@ -7,6 +9,7 @@ using Granary.Protos;
 using Granary.Protos.Admin;
 using Granary.Replication.Commits;
 using Granary.Storage.Replicas;
+using Granary.Storage.Replicas.Records;
 using Orleans.Concurrency;
 using Orleans.GrainDirectory;
 

@@ -1,5 +1,6 @@
 using System.Diagnostics.Metrics;
 using Google.Protobuf;
+using Granary.Grains.KeyRanges.Batches;
 using Granary.Grains.Usage;
 using Granary.Mvcc.Auth;
 using Granary.Protos;

@@ -1,4 +1,5 @@
 using System.Collections.Concurrent;
+using Granary.Grains.KeyRanges.Batches;
 using Granary.Grains.Usage;
 using Granary.Replication.Commits;
 using Granary.Storage.Replicas;

@@ -1,3 +1,4 @@
+using Granary.Grains.KeyRanges.Reads;
 using Granary.Mvcc.Errors;
 
 namespace Granary.Grains.KeyRanges;

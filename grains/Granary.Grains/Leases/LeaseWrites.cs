@@ -1,4 +1,5 @@
 using Granary.Grains.KeyRanges;
+using Granary.Grains.KeyRanges.CrossRange;
 using Granary.Grains.Tracing;
 using Granary.Mvcc.Auth;
 using Granary.Mvcc.Errors;

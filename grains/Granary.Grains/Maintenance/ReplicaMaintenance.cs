@@ -1,5 +1,6 @@
 using Granary.Mvcc.Errors;
 using Granary.Storage.Replicas;
+using Granary.Storage.Replicas.Records;
 using Granary.Storage.Stores;
 
 namespace Granary.Grains.Maintenance;

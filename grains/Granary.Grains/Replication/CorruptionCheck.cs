@@ -2,7 +2,7 @@ using Granary.Mvcc.Auth;
 using Granary.Protos;
 using Granary.Replication.Commits;
 using Granary.Replication.Roles;
-using Granary.Storage.Replicas;
+using Granary.Storage.Replicas.Records;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
 

@@ -2,7 +2,7 @@ using Google.Protobuf;
 using Granary.Mvcc.Errors;
 using Granary.Mvcc.Keys;
 using Granary.Protos;
-using Granary.Storage.Replicas;
+using Granary.Storage.Replicas.Feed;
 using Granary.Streams;
 
 namespace Granary.Grains.Watches;

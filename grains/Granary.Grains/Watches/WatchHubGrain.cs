@@ -6,6 +6,7 @@ using Granary.Mvcc.Errors;
 using Granary.Protos;
 using Granary.Replication.Roles;
 using Granary.Storage.Replicas;
+using Granary.Storage.Replicas.Feed;
 using Granary.Streams;
 using Granary.Streams.Reading;
 using Microsoft.Extensions.Logging;

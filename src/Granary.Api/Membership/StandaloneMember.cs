@@ -7,6 +7,7 @@ using Granary.Protos;
 using Granary.Replication.Commits;
 using Granary.Replication.Engines;
 using Granary.Storage.Replicas;
+using Granary.Storage.Replicas.Records;
 using Grpc.Core;
 
 namespace Granary.Api.Membership;

@@ -4,7 +4,6 @@ using Granary.Api.Audit;
 using Granary.Api.Calls;
 using Granary.Api.Identity;
 using Granary.Api.Metrics;
-using Granary.Grains.KeyRanges;
 using Granary.Mvcc.Auth;
 using Granary.Mvcc.Errors;
 using Granary.Protos;

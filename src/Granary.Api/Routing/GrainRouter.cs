@@ -1,6 +1,8 @@
 using System.Diagnostics;
 using Google.Protobuf;
 using Granary.Grains.KeyRanges;
+using Granary.Grains.KeyRanges.CrossRange;
+using Granary.Grains.KeyRanges.Reads;
 using Granary.Grains.Leases;
 using Granary.Grains.Tracing;
 using Granary.Mvcc.Auth;

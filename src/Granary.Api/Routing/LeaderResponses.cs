@@ -3,6 +3,7 @@ using Granary.Mvcc.Auth;
 using Granary.Mvcc.Errors;
 using Granary.Replication.Roles;
 using Granary.Storage.Replicas;
+using Granary.Storage.Replicas.Outcomes;
 using Orleans.Runtime;
 
 namespace Granary.Api.Routing;

@@ -1,6 +1,7 @@
 using Granary.Mvcc.Auth;
 using Granary.Replication.Roles;
 using Granary.Storage.Replicas;
+using Granary.Storage.Replicas.Records;
 using Orleans.Runtime;
 
 namespace Granary.Api.Routing;

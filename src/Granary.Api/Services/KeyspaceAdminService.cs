@@ -5,7 +5,7 @@ using Granary.Api.Membership;
 using Granary.Api.Routing;
 using Granary.Api.Routing.Writes;
 using Granary.Api.Usage;
-using Granary.Grains.KeyRanges;
+using Granary.Grains.KeyRanges.Reads;
 using Granary.Mvcc.Auth;
 using Granary.Mvcc.Errors;
 using Granary.Mvcc.Evaluation;

@@ -1,7 +1,7 @@
 using System.Globalization;
 using Google.Protobuf;
 using Granary.Mvcc.Keys;
-using Granary.Storage.Replicas;
+using Granary.Storage.Replicas.Views;
 
 namespace Granary.Api.Usage;
 

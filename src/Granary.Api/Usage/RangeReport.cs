@@ -3,6 +3,7 @@ using Granary.Grains.Usage;
 using Granary.Mvcc.Keys;
 using Granary.Protos.Admin;
 using Granary.Storage.Replicas;
+using Granary.Storage.Replicas.Views;
 
 namespace Granary.Api.Usage;
 

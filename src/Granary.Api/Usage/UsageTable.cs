@@ -1,7 +1,7 @@
 using Google.Protobuf;
 using Granary.Mvcc.Keys;
 using Granary.Mvcc.Limits;
-using Granary.Storage.Replicas;
+using Granary.Storage.Replicas.Views;
 using Granary.Storage.Usage;
 
 namespace Granary.Api.Usage;

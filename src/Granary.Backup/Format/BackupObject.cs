@@ -1,6 +1,6 @@
 using System.Globalization;
 using System.Text.RegularExpressions;
-using Granary.Storage.Replicas;
+using Granary.Storage.Replicas.Records;
 
 namespace Granary.Backup.Format;
 

@@ -1,6 +1,6 @@
 using Granary.Backup.Format;
 using Granary.Backup.Targets;
-using Granary.Storage.Replicas;
+using Granary.Storage.Replicas.Records;
 
 namespace Granary.Backup.Histories;
 

@@ -1,5 +1,5 @@
 using Granary.Backup.Format;
-using Granary.Storage.Replicas;
+using Granary.Storage.Replicas.Records;
 
 namespace Granary.Backup.Histories;
 

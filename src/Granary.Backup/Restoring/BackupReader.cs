@@ -5,7 +5,7 @@ using Granary.Backup.Format;
 using Granary.Backup.Histories;
 using Granary.Backup.Targets;
 using Granary.Storage.Binary;
-using Granary.Storage.Replicas;
+using Granary.Storage.Replicas.Records;
 
 namespace Granary.Backup.Restoring;
 

@@ -1,4 +1,4 @@
-using Granary.Storage.Replicas;
+using Granary.Storage.Replicas.Records;
 
 namespace Granary.Backup.Restoring;
 

@@ -2,7 +2,7 @@ using Granary.Backup.Histories;
 using Granary.Platform;
 using Granary.Snapshots;
 using Granary.Storage.Copies;
-using Granary.Storage.Replicas;
+using Granary.Storage.Replicas.Records;
 using Granary.Storage.Stores.Rocks;
 
 namespace Granary.Backup.Restoring;

@@ -5,6 +5,7 @@ using Granary.Replication.Roles;
 using Granary.Snapshots;
 using Granary.Snapshots.Ordering;
 using Granary.Storage.Replicas;
+using Granary.Storage.Replicas.Records;
 using Microsoft.Extensions.Logging;
 
 namespace Granary.Backup.Uploading;

@@ -4,6 +4,7 @@ using Granary.Backup.Targets;
 using Granary.Snapshots;
 using Granary.Snapshots.Ordering;
 using Granary.Storage.Replicas;
+using Granary.Storage.Replicas.Records;
 using Microsoft.Extensions.Logging;
 
 namespace Granary.Backup.Uploading;

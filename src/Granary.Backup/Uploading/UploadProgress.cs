@@ -2,7 +2,7 @@ using Granary.Backup.Format;
 using Granary.Backup.Histories;
 using Granary.Backup.Targets;
 using Granary.Replication;
-using Granary.Storage.Replicas;
+using Granary.Storage.Replicas.Records;
 
 namespace Granary.Backup.Uploading;
 

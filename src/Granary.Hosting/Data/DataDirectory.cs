@@ -5,7 +5,7 @@ using Granary.Files;
 using Granary.Log.Segments;
 using Granary.Platform;
 using Granary.Replication.Migrations;
-using Granary.Replication.Raft.Startup;
+using Granary.Replication.Raft.Log;
 using Granary.Settings;
 using Granary.Snapshots;
 

@@ -6,8 +6,8 @@ using Granary.Settings;
 using Granary.Snapshots.Ordering;
 using Granary.Storage.Replicas;
 using Granary.Storage.Stores;
-using Granary.Storage.Stores.Lagging;
 using Granary.Storage.Stores.Rocks;
+using Granary.Storage.Stores.WriteBuffer;
 
 namespace Granary.Hosting.Data;
 

@@ -1,6 +1,6 @@
 using Granary.Hosting.Data;
 using Granary.Hosting.Lifetime;
-using Granary.Replication.Raft;
+using Granary.Replication.Raft.Cluster;
 using Granary.Settings;
 
 namespace Granary.Hosting.Engines;

@@ -1,7 +1,8 @@
 using System.Net;
 using Granary.Api;
 using Granary.Replication.Engines;
-using Granary.Replication.Raft.Startup;
+using Granary.Replication.Raft.Cluster;
+using Granary.Replication.Raft.Log;
 using Granary.Settings;
 
 namespace Granary.Hosting.Engines;

@@ -2,6 +2,7 @@ using System.Buffers.Binary;
 using System.IO.Pipelines;
 using Granary.Gateway;
 using Granary.Grains.KeyRanges;
+using Granary.Grains.KeyRanges.Reads;
 using Microsoft.AspNetCore.Http.Features;
 
 namespace Granary.Hosting.GrpcTransport;

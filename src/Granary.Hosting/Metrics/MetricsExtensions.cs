@@ -7,7 +7,7 @@ using Granary.Grains.Watches;
 using Granary.Hosting.Health;
 using Granary.Replication.Commits;
 using Granary.Replication.Raft;
-using Granary.Storage.Replicas;
+using Granary.Storage.Replicas.Views;
 using OpenTelemetry.Exporter;
 using OpenTelemetry.Metrics;
 

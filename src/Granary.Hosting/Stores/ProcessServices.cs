@@ -3,6 +3,7 @@ using Granary.Api.Audit;
 using Granary.Api.Calls;
 using Granary.Api.Membership;
 using Granary.Grains.KeyRanges;
+using Granary.Grains.KeyRanges.Reads;
 using Granary.Grains.Leases;
 using Granary.Grains.Watches;
 using Granary.Hosting.Lifetime;

@@ -1,6 +1,4 @@
-using Granary.Replication.Raft.Startup;
-using Granary.Replication.Raft.Storage;
-using Granary.Replication.Raft.Transport;
+using Granary.Replication.Raft.Log;
 
 namespace Granary.Replication.Raft.Consensus;
 

@@ -1,7 +1,5 @@
-using Granary.Replication.Raft.Library;
-using Granary.Replication.Raft.Startup;
-using Granary.Replication.Raft.Storage;
-using Granary.Replication.Raft.Transport;
+using Granary.Replication.Raft.Consensus.DotNext;
+using Granary.Replication.Raft.Log;
 using Microsoft.Extensions.Logging;
 
 namespace Granary.Replication.Raft.Consensus;

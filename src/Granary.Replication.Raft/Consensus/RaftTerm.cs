@@ -1,9 +1,7 @@
 using Granary.Mvcc.Errors;
 using Granary.Replication.Engines;
-using Granary.Replication.Raft.Library;
-using Granary.Replication.Raft.Startup;
-using Granary.Replication.Raft.Storage;
-using Granary.Replication.Raft.Transport;
+using Granary.Replication.Raft.Consensus.DotNext;
+using Granary.Replication.Raft.Log;
 using Granary.Replication.Roles;
 
 namespace Granary.Replication.Raft.Consensus;

@@ -1,7 +1,6 @@
 using Granary.Mvcc.Errors;
-using Granary.Replication.Raft.Library;
-using Granary.Replication.Raft.Startup;
-using Granary.Replication.Raft.Storage;
+using Granary.Replication.Raft.Consensus.DotNext;
+using Granary.Replication.Raft.Log;
 
 namespace Granary.Replication.Raft.Consensus;
 

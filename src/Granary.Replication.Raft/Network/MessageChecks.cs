@@ -1,5 +1,5 @@
 using Google.Protobuf;
-using Granary.Replication.Raft.Storage;
+using Granary.Replication.Raft.Log;
 using Granary.Replication.Raft.Wire;
 
 namespace Granary.Replication.Raft.Network;

@@ -1,4 +1,3 @@
-using Granary.Replication.Raft.Startup;
 using Granary.Replication.Raft.Wire;
 
 namespace Granary.Replication.Raft.Network;

@@ -1,6 +1,5 @@
 using System.Collections.Concurrent;
 using Granary.Replication.Engines;
-using Granary.Replication.Raft.Startup;
 using Granary.Replication.Raft.Wire;
 using Microsoft.Extensions.Logging;
 

@@ -1,5 +1,4 @@
 using System.Net.Sockets;
-using Granary.Replication.Raft.Startup;
 using Granary.Replication.Raft.Wire;
 using Microsoft.Extensions.Logging;
 

@@ -1,6 +1,6 @@
 using Google.Protobuf;
-using Granary.Replication.Raft.Storage;
-using Granary.Replication.Raft.Transport;
+using Granary.Replication.Raft.Consensus;
+using Granary.Replication.Raft.Log;
 using Granary.Replication.Raft.Wire;
 
 namespace Granary.Replication.Raft.Network;

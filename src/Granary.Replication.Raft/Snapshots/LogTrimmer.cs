@@ -1,7 +1,6 @@
 using Google.Protobuf;
-using Granary.Replication.Raft.Startup;
-using Granary.Replication.Raft.State;
-using Granary.Replication.Raft.Storage;
+using Granary.Replication.Raft.Cluster;
+using Granary.Replication.Raft.Log;
 using Granary.Replication.Raft.Wire;
 using Granary.Storage.Stores;
 

@@ -1,11 +1,10 @@
 using System.Runtime.CompilerServices;
 using Granary.Mvcc;
 using Granary.Replication.Engines;
+using Granary.Replication.Raft.Cluster;
+using Granary.Replication.Raft.Consensus;
+using Granary.Replication.Raft.Log;
 using Granary.Replication.Raft.Network;
-using Granary.Replication.Raft.Startup;
-using Granary.Replication.Raft.State;
-using Granary.Replication.Raft.Storage;
-using Granary.Replication.Raft.Transport;
 using Granary.Replication.Raft.Wire;
 using Granary.Replication.Roles;
 using Granary.Storage.Copies;

@@ -3,7 +3,7 @@ using Granary.Files;
 using Granary.Replication.Raft.Wire;
 using Granary.Replication.Roles;
 using Granary.Storage.Copies;
-using Granary.Storage.Replicas;
+using Granary.Storage.Replicas.Views;
 
 namespace Granary.Replication.Raft.Snapshots;
 

@@ -1,4 +1,5 @@
 using Granary.Storage.Replicas;
+using Granary.Storage.Replicas.Records;
 
 namespace Granary.Replication.Raft.Snapshots;
 

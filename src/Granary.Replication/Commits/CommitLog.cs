@@ -2,6 +2,7 @@ using Granary.Log;
 using Granary.Mvcc.Auth;
 using Granary.Mvcc.Errors;
 using Granary.Storage.Replicas;
+using Granary.Storage.Replicas.Records;
 using Granary.Storage.Stores;
 using Microsoft.Extensions.Logging;
 

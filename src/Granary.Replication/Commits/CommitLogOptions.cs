@@ -1,5 +1,5 @@
 using Granary.Mvcc.Keys;
-using Granary.Storage.Replicas;
+using Granary.Storage.Replicas.Views;
 
 namespace Granary.Replication.Commits;
 

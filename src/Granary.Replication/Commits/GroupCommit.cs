@@ -6,6 +6,7 @@ using Granary.Mvcc.Auth;
 using Granary.Mvcc.Errors;
 using Granary.Storage.Binary;
 using Granary.Storage.Replicas;
+using Granary.Storage.Replicas.Records;
 using Microsoft.Extensions.Logging;
 
 namespace Granary.Replication.Commits;

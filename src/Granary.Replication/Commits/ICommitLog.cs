@@ -1,5 +1,5 @@
 using Granary.Mvcc.Auth;
-using Granary.Storage.Replicas;
+using Granary.Storage.Replicas.Records;
 
 namespace Granary.Replication.Commits;
 

@@ -1,4 +1,5 @@
 using Granary.Storage.Replicas;
+using Granary.Storage.Replicas.Records;
 using Granary.Storage.Stores;
 
 namespace Granary.Replication.Commits;

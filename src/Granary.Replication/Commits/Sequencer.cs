@@ -5,7 +5,8 @@ using Granary.Mvcc.Evaluation;
 using Granary.Mvcc.Keys;
 using Granary.Mvcc.Limits;
 using Granary.Protos.Admin;
-using Granary.Storage.Replicas;
+using Granary.Storage.Replicas.Records;
+using Granary.Storage.Replicas.Views;
 
 namespace Granary.Replication.Commits;
 

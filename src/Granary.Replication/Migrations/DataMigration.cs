@@ -3,6 +3,7 @@ using Granary.Log.Segments;
 using Granary.Replication.Commits;
 using Granary.Storage.Migrations;
 using Granary.Storage.Replicas;
+using Granary.Storage.Replicas.Records;
 using Granary.Storage.Stores;
 using Granary.Storage.Stores.Rocks;
 using Microsoft.Extensions.Logging;

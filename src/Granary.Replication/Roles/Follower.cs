@@ -2,6 +2,7 @@ using System.Diagnostics;
 using Granary.Log;
 using Granary.Replication.Commits;
 using Granary.Storage.Replicas;
+using Granary.Storage.Replicas.Records;
 using Granary.Storage.Stores;
 using Microsoft.Extensions.Logging;
 

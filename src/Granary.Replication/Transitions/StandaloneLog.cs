@@ -1,6 +1,6 @@
 using Granary.Mvcc.Auth;
 using Granary.Replication.Commits;
-using Granary.Storage.Replicas;
+using Granary.Storage.Replicas.Records;
 
 namespace Granary.Replication.Transitions;
 

@@ -4,7 +4,7 @@ using Granary.Backup.Restoring;
 using Granary.Mvcc.Evaluation;
 using Granary.Mvcc.Keys;
 using Granary.Server.Commands;
-using Granary.Storage.Replicas;
+using Granary.Storage.Replicas.Records;
 
 namespace Granary.Server.Backups;
 

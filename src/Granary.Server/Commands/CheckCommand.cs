@@ -4,6 +4,7 @@ using Granary.Log.Segments;
 using Granary.Replication.Migrations;
 using Granary.Settings;
 using Granary.Storage.Replicas;
+using Granary.Storage.Replicas.Records;
 using Granary.Storage.Stores.Rocks;
 
 namespace Granary.Server.Commands;

@@ -1,6 +1,6 @@
 using Granary.Hosting.Data;
 using Granary.Hosting.Engines;
-using Granary.Replication.Raft;
+using Granary.Replication.Raft.Cluster;
 using Granary.Settings;
 using Granary.Snapshots;
 using Granary.Storage.Copies;

@@ -2,7 +2,7 @@ using System.Buffers.Binary;
 using System.Runtime.CompilerServices;
 using Google.Protobuf;
 using Granary.Mvcc.Keys;
-using Granary.Storage.Replicas;
+using Granary.Storage.Replicas.Versions;
 using Granary.Storage.Stores;
 
 namespace Granary.Snapshots.Ordering;

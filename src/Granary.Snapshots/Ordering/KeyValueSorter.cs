@@ -1,4 +1,4 @@
-using Granary.Storage.Replicas;
+using Granary.Storage.Replicas.Versions;
 
 namespace Granary.Snapshots.Ordering;
 

@@ -1,5 +1,5 @@
 using System.Runtime.CompilerServices;
-using Granary.Storage.Replicas;
+using Granary.Storage.Replicas.Versions;
 using Granary.Storage.Stores;
 
 namespace Granary.Snapshots.Ordering;

@@ -1,5 +1,5 @@
 using Granary.Storage.Copies;
-using Granary.Storage.Replicas;
+using Granary.Storage.Replicas.Versions;
 
 namespace Granary.Snapshots.Ordering;
 

@@ -1,6 +1,6 @@
 using System.IO.Hashing;
 using Granary.Storage.Binary;
-using Granary.Storage.Replicas;
+using Granary.Storage.Replicas.Records;
 using Granary.Storage.Stores;
 using ZstdSharp;
 

@@ -1,6 +1,8 @@
 using Granary.Mvcc.Keys;
 using Granary.Storage.Binary;
-using Granary.Storage.Replicas;
+using Granary.Storage.Replicas.Applying;
+using Granary.Storage.Replicas.Records;
+using Granary.Storage.Replicas.Versions;
 using Granary.Storage.Stores;
 
 namespace Granary.Storage.Copies;

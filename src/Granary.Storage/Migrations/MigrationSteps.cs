@@ -1,6 +1,6 @@
 using Granary.Files;
 using Granary.Storage.Migrations.Format1;
-using Granary.Storage.Replicas;
+using Granary.Storage.Replicas.Records;
 using Granary.Storage.Stores.Rocks;
 
 namespace Granary.Storage.Migrations;

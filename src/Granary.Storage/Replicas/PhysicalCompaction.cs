@@ -1,6 +1,8 @@
 using System.Buffers.Binary;
 using System.Diagnostics;
 using Granary.Storage.Binary;
+using Granary.Storage.Replicas.Applying;
+using Granary.Storage.Replicas.Versions;
 using Granary.Storage.Stores;
 
 namespace Granary.Storage.Replicas;

@@ -1,6 +1,11 @@
 using System.Diagnostics;
 using System.Diagnostics.CodeAnalysis;
 using System.Diagnostics.Metrics;
+using Granary.Storage.Replicas.Applying;
+using Granary.Storage.Replicas.Feed;
+using Granary.Storage.Replicas.Outcomes;
+using Granary.Storage.Replicas.Records;
+using Granary.Storage.Replicas.Views;
 using Granary.Storage.Stores;
 
 namespace Granary.Storage.Replicas;

@@ -2,6 +2,10 @@ using System.Text;
 using Google.Protobuf;
 using Granary.Protos;
 using Granary.Storage.Binary;
+using Granary.Storage.Replicas.Deletions;
+using Granary.Storage.Replicas.Records;
+using Granary.Storage.Replicas.Versions;
+using Granary.Storage.Replicas.Views;
 using Granary.Storage.Stores;
 
 namespace Granary.Storage.Replicas;

@@ -3,6 +3,7 @@ using Google.Protobuf;
 using Granary.Files;
 using Granary.Mvcc.Evaluation;
 using Granary.Mvcc.Keys;
+using Granary.Storage.Replicas.Views;
 
 namespace Granary.Storage.Replicas;
 

@@ -1,6 +1,8 @@
 using Granary.Mvcc.Keys;
 using Granary.Protos;
 using Granary.Storage.Replicas;
+using Granary.Storage.Replicas.Versions;
+using Granary.Storage.Replicas.Views;
 
 namespace Granary.Streams.Reading;
 

@@ -1,5 +1,7 @@
 using Granary.Mvcc.Keys;
 using Granary.Storage.Replicas;
+using Granary.Storage.Replicas.Feed;
+using Granary.Storage.Replicas.Versions;
 using Microsoft.Extensions.Logging;
 
 namespace Granary.Streams.Reading;

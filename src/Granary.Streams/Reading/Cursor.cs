@@ -1,5 +1,6 @@
 using Granary.Mvcc.Keys;
 using Granary.Storage.Replicas;
+using Granary.Storage.Replicas.Versions;
 
 namespace Granary.Streams.Reading;
 

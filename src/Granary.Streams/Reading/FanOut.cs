@@ -1,4 +1,5 @@
-using Granary.Storage.Replicas;
+using Granary.Storage.Replicas.Feed;
+using Granary.Storage.Replicas.Versions;
 
 namespace Granary.Streams.Reading;
 

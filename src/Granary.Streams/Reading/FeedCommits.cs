@@ -2,7 +2,7 @@ using System.Diagnostics;
 using Google.Protobuf;
 using Granary.Mvcc.Keys;
 using Granary.Protos;
-using Granary.Storage.Replicas;
+using Granary.Storage.Replicas.Feed;
 
 namespace Granary.Streams.Reading;
 

@@ -1,4 +1,5 @@
 using Granary.Storage.Replicas;
+using Granary.Storage.Replicas.Feed;
 
 namespace Granary.Streams.Reading;
 

@@ -1,5 +1,5 @@
 using Granary.Mvcc.Keys;
-using Granary.Storage.Replicas;
+using Granary.Storage.Replicas.Feed;
 
 namespace Granary.Streams.Reading;
 

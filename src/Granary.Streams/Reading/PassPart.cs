@@ -1,6 +1,6 @@
 using Granary.Mvcc.Keys;
 using Granary.Protos;
-using Granary.Storage.Replicas;
+using Granary.Storage.Replicas.Versions;
 
 namespace Granary.Streams.Reading;
 

@@ -1,5 +1,6 @@
 using System.Collections.Concurrent;
 using Granary.Storage.Replicas;
+using Granary.Storage.Replicas.Feed;
 using Granary.Streams.Reading;
 using Orleans.Runtime;
 using Orleans.Streams;

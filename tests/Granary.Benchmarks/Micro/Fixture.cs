@@ -4,10 +4,11 @@ using Granary.Mvcc.Evaluation;
 using Granary.Mvcc.Keys;
 using Granary.Protos;
 using Granary.Storage.Replicas;
+using Granary.Storage.Replicas.Records;
 using Granary.Storage.Stores;
-using Granary.Storage.Stores.Lagging;
 using Granary.Storage.Stores.Memory;
 using Granary.Storage.Stores.Rocks;
+using Granary.Storage.Stores.WriteBuffer;
 
 namespace Granary.Benchmarks.Micro;
 

@@ -1,5 +1,5 @@
 using Google.Protobuf;
-using Granary.Grains.KeyRanges;
+using Granary.Grains.KeyRanges.Reads;
 using Granary.Protos;
 
 namespace Granary.Grains.Tests.KeyRanges;

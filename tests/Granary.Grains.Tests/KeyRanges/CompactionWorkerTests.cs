@@ -1,6 +1,7 @@
 using Granary.Grains.KeyRanges;
 using Granary.Model;
 using Granary.Storage.Replicas;
+using Granary.Storage.Replicas.Records;
 using Granary.Storage.Stores;
 using Granary.Storage.Stores.Memory;
 using Microsoft.Extensions.Logging.Abstractions;

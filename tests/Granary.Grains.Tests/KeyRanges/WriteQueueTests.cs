@@ -1,4 +1,4 @@
-using Granary.Grains.KeyRanges;
+using Granary.Grains.KeyRanges.Batches;
 using Granary.Mvcc.Auth;
 using Granary.Protos;
 

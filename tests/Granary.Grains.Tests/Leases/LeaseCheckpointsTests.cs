@@ -5,6 +5,8 @@ using Granary.Mvcc.Auth;
 using Granary.Mvcc.Errors;
 using Granary.Replication.Commits;
 using Granary.Storage.Replicas;
+using Granary.Storage.Replicas.Records;
+using Granary.Storage.Replicas.Versions;
 using Granary.Storage.Stores.Memory;
 using Microsoft.Extensions.Logging.Abstractions;
 using Microsoft.Extensions.Time.Testing;

@@ -1,5 +1,5 @@
 using Granary.Replication;
-using Granary.Replication.Raft.Storage;
+using Granary.Replication.Raft.Log;
 
 namespace Granary.Raft.Tests.Simulation;
 

@@ -1,11 +1,8 @@
 using Granary.Replication;
+using Granary.Replication.Raft.Cluster;
 using Granary.Replication.Raft.Consensus;
-using Granary.Replication.Raft.Membership;
+using Granary.Replication.Raft.Log;
 using Granary.Replication.Raft.Snapshots;
-using Granary.Replication.Raft.Startup;
-using Granary.Replication.Raft.State;
-using Granary.Replication.Raft.Storage;
-using Granary.Replication.Raft.Transport;
 using Granary.Replication.Raft.Wire;
 using Microsoft.Extensions.Logging.Abstractions;
 

@@ -1,8 +1,8 @@
 using Granary.Mvcc.Errors;
 using Granary.Replication;
 using Granary.Replication.Engines;
-using Granary.Replication.Raft.Storage;
-using Granary.Replication.Raft.Transport;
+using Granary.Replication.Raft.Consensus;
+using Granary.Replication.Raft.Log;
 using Granary.TestSupport;
 
 namespace Granary.Raft.Tests.Simulation;

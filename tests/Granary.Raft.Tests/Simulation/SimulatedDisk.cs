@@ -1,7 +1,7 @@
 using System.Buffers;
 using System.Diagnostics.CodeAnalysis;
 using Granary.Log;
-using Granary.Replication.Raft.Storage;
+using Granary.Replication.Raft.Log;
 
 namespace Granary.Raft.Tests.Simulation;
 

@@ -1,5 +1,5 @@
 using System.Collections.Concurrent;
-using Granary.Replication.Raft.Transport;
+using Granary.Replication.Raft.Consensus;
 
 namespace Granary.Raft.Tests.Simulation;
 

@@ -9,6 +9,7 @@ using Granary.Mvcc.Keys;
 using Granary.Protos;
 using Granary.Replication.Commits;
 using Granary.Storage.Replicas;
+using Granary.Storage.Replicas.Records;
 using Granary.Storage.Stores;
 using Granary.Storage.Stores.Memory;
 using Granary.TestSupport;

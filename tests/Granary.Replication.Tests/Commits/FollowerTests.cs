@@ -4,6 +4,7 @@ using Granary.Protos;
 using Granary.Replication.Roles;
 using Granary.Storage.Binary;
 using Granary.Storage.Replicas;
+using Granary.Storage.Replicas.Records;
 using Granary.TestSupport;
 using Microsoft.Extensions.Logging.Abstractions;
 

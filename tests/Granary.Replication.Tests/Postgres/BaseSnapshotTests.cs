@@ -4,6 +4,7 @@ using Granary.Replication.Postgres;
 using Granary.Replication.Roles;
 using Granary.Storage.Copies;
 using Granary.Storage.Replicas;
+using Granary.Storage.Replicas.Records;
 using Granary.Storage.Stores;
 using Granary.Storage.Stores.Rocks;
 using Granary.TestSupport;

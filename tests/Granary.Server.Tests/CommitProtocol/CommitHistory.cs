@@ -5,7 +5,7 @@ using Granary.Mvcc.Auth;
 using Granary.Mvcc.Errors;
 using Granary.Replication.Engines;
 using Granary.Replication.Roles;
-using Granary.Storage.Replicas;
+using Granary.Storage.Replicas.Outcomes;
 
 namespace Granary.Server.Tests.CommitProtocol;
 

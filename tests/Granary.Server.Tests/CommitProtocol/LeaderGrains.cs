@@ -1,11 +1,13 @@
 using Google.Protobuf;
 using Granary.Grains.KeyRanges;
+using Granary.Grains.KeyRanges.Batches;
 using Granary.Mvcc.Auth;
 using Granary.Mvcc.Errors;
 using Granary.Mvcc.Keys;
 using Granary.Protos;
 using Granary.Replication.Commits;
 using Granary.Storage.Replicas;
+using Granary.Storage.Replicas.Views;
 using Microsoft.Extensions.Logging.Abstractions;
 
 namespace Granary.Server.Tests.CommitProtocol;

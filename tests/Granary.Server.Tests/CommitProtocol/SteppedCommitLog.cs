@@ -2,6 +2,7 @@ using Granary.Mvcc.Auth;
 using Granary.Mvcc.Errors;
 using Granary.Replication.Commits;
 using Granary.Storage.Replicas;
+using Granary.Storage.Replicas.Records;
 using Microsoft.Extensions.Logging.Abstractions;
 
 namespace Granary.Server.Tests.CommitProtocol;

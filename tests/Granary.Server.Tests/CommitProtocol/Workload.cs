@@ -2,7 +2,7 @@ using Google.Protobuf;
 using Google.Protobuf.WellKnownTypes;
 using Granary.Mvcc.Keys;
 using Granary.Protos;
-using Granary.Storage.Replicas;
+using Granary.Storage.Replicas.Outcomes;
 
 namespace Granary.Server.Tests.CommitProtocol;
 

@@ -2,7 +2,7 @@ using System.Diagnostics;
 using CsCheck;
 using Google.Protobuf;
 using Granary.Grains.Balancing;
-using Granary.Grains.KeyRanges;
+using Granary.Grains.KeyRanges.CrossRange;
 using Granary.Grains.Usage;
 using Granary.Model;
 using Granary.Mvcc.Policies;

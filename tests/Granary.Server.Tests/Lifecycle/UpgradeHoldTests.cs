@@ -2,7 +2,7 @@ using Google.Protobuf;
 using Granary.Protos;
 using Granary.Protos.Admin;
 using Granary.Settings;
-using Granary.Storage.Replicas;
+using Granary.Storage.Replicas.Records;
 using Granary.TestSupport;
 using Grpc.Core;
 

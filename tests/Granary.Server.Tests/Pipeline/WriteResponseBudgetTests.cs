@@ -6,7 +6,7 @@ using Granary.Mvcc.Auth;
 using Granary.Mvcc.Errors;
 using Granary.Protos;
 using Granary.Replication.Roles;
-using Granary.Storage.Replicas;
+using Granary.Storage.Replicas.Outcomes;
 using Granary.TestSupport;
 using Microsoft.Extensions.DependencyInjection;
 

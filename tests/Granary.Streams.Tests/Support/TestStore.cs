@@ -3,6 +3,7 @@ using Granary.Model;
 using Granary.Mvcc.Evaluation;
 using Granary.Protos;
 using Granary.Storage.Replicas;
+using Granary.Storage.Replicas.Records;
 using Granary.Storage.Stores.Memory;
 using Granary.Streams.Reading;
 using Granary.Streams.Registry;

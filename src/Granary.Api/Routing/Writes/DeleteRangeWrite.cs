@@ -2,7 +2,7 @@ using Granary.Grains.KeyRanges;
 using Granary.Mvcc.Auth;
 using Granary.Protos;
 using Granary.Replication.Roles;
-using Granary.Storage.Replicas;
+using Granary.Storage.Replicas.Outcomes;
 
 namespace Granary.Api.Routing.Writes;
 

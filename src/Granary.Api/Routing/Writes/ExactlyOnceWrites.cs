@@ -5,6 +5,7 @@ using Granary.Mvcc.Auth;
 using Granary.Mvcc.Errors;
 using Granary.Replication.Roles;
 using Granary.Storage.Replicas;
+using Granary.Storage.Replicas.Outcomes;
 
 namespace Granary.Api.Routing.Writes;
 

@@ -1,5 +1,4 @@
 using Google.Protobuf;
-using Granary.Grains.KeyRanges;
 using Granary.Grains.Tracing;
 using Granary.Mvcc.Auth;
 using Granary.Mvcc.Errors;

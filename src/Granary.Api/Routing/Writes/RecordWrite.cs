@@ -1,6 +1,6 @@
 using Granary.Mvcc.Auth;
 using Granary.Replication.Roles;
-using Granary.Storage.Replicas;
+using Granary.Storage.Replicas.Outcomes;
 
 namespace Granary.Api.Routing.Writes;
 

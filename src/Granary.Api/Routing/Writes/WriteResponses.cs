@@ -1,7 +1,7 @@
 using Google.Protobuf;
 using Granary.Grains.KeyRanges;
 using Granary.Mvcc.Errors;
-using Granary.Storage.Replicas;
+using Granary.Storage.Replicas.Outcomes;
 
 namespace Granary.Api.Routing.Writes;
 

@@ -3,7 +3,8 @@ using Google.Protobuf;
 using Granary.Mvcc.Keys;
 using Granary.Protos;
 using Granary.Storage.Binary;
-using Granary.Storage.Replicas;
+using Granary.Storage.Replicas.Deletions;
+using Granary.Storage.Replicas.Versions;
 using Granary.Storage.Stores;
 
 namespace Granary.Storage.Migrations.Format1;

@@ -2,7 +2,7 @@ using Google.Protobuf;
 using Granary.Mvcc.Evaluation;
 using Granary.Mvcc.Keys;
 using Granary.Storage.Binary;
-using Granary.Storage.Replicas;
+using Granary.Storage.Replicas.Records;
 
 namespace Granary.Storage.Migrations.Format1;
 

@@ -1,6 +1,8 @@
 using Google.Protobuf;
 using Granary.Storage.Copies;
 using Granary.Storage.Replicas;
+using Granary.Storage.Replicas.Records;
+using Granary.Storage.Replicas.Versions;
 using Granary.Storage.Stores;
 
 namespace Granary.Storage.Migrations.Format1;

@@ -1,4 +1,6 @@
-namespace Granary.Storage.Replicas;
+using Granary.Storage.Replicas.Views;
+
+namespace Granary.Storage.Replicas.Applying;
 
 /// <summary>The callers that wait for the cleanup of bulk deletions: for a state with none, or for capacity for another. Thread-safe.</summary>
 /// <param name="views">The replica's published views.</param>

@@ -3,8 +3,10 @@ using Granary.Mvcc.Evaluation;
 using Granary.Mvcc.Keys;
 using Granary.Protos;
 using Granary.Storage.Binary;
+using Granary.Storage.Replicas.Deletions;
+using Granary.Storage.Replicas.Views;
 
-namespace Granary.Storage.Replicas;
+namespace Granary.Storage.Replicas.Applying;
 
 /// <summary>
 /// Removes the keys of bulk deletions from the store in steps, oldest deletion first. Only the applying thread uses it.

@@ -1,7 +1,8 @@
 using Granary.Storage.Binary;
+using Granary.Storage.Replicas.Versions;
 using Granary.Storage.Stores;
 
-namespace Granary.Storage.Replicas;
+namespace Granary.Storage.Replicas.Applying;
 
 /// <summary>
 /// Adds events to a batch, each with the version that it superseded: a small version inline after the event, a large one in history. A key's version chain is

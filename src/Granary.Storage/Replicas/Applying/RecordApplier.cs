@@ -1,8 +1,12 @@
 using System.Diagnostics;
 using Granary.Mvcc.Evaluation;
 using Granary.Storage.Binary;
+using Granary.Storage.Replicas.Feed;
+using Granary.Storage.Replicas.Records;
+using Granary.Storage.Replicas.Versions;
+using Granary.Storage.Replicas.Views;
 
-namespace Granary.Storage.Replicas;
+namespace Granary.Storage.Replicas.Applying;
 
 /// <summary>Turns log records into staged changes, and collects their commits for the feed. Only the applying thread uses it.</summary>
 internal sealed class RecordApplier(StagedState staged, VersionWriter versions, DeletionCleanup cleanup, PublishedViews views)

@@ -1,7 +1,8 @@
 using Granary.Storage.Binary;
+using Granary.Storage.Replicas.Records;
 using Granary.Storage.Stores;
 
-namespace Granary.Storage.Replicas;
+namespace Granary.Storage.Replicas.Applying;
 
 /// <summary>A replica's unpublished changes: a batch for the store, and the state that results from it. Only the applying thread uses it.</summary>
 /// <remarks>

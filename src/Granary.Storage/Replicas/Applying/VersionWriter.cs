@@ -3,10 +3,13 @@ using Granary.Mvcc.Evaluation;
 using Granary.Mvcc.Keys;
 using Granary.Protos;
 using Granary.Storage.Binary;
+using Granary.Storage.Replicas.Deletions;
+using Granary.Storage.Replicas.Versions;
+using Granary.Storage.Replicas.Views;
 using Granary.Storage.Stores;
 using Granary.Storage.Usage;
 
-namespace Granary.Storage.Replicas;
+namespace Granary.Storage.Replicas.Applying;
 
 /// <summary>
 /// Adds the changes of single keys to a batch, and keeps a key's current version, events, history and lease attachment consistent. Only the applying thread

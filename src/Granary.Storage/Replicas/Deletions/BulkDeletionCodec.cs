@@ -3,7 +3,7 @@ using Granary.Mvcc.Evaluation;
 using Granary.Mvcc.Keys;
 using Granary.Storage.Binary;
 
-namespace Granary.Storage.Replicas;
+namespace Granary.Storage.Replicas.Deletions;
 
 /// <summary>
 /// Encodes a bulk deletion: the kind; the key range, or the lease and the range that contains its keys; the number of keys.

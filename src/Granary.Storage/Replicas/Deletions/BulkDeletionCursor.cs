@@ -1,9 +1,10 @@
 using System.Collections.Immutable;
 using Google.Protobuf;
 using Granary.Storage.Binary;
+using Granary.Storage.Replicas.Versions;
 using Granary.Storage.Stores;
 
-namespace Granary.Storage.Replicas;
+namespace Granary.Storage.Replicas.Deletions;
 
 /// <summary>
 /// Iterates in key order over the unprocessed keys of a bulk deletion: those whose version is still stored as current, and those whose version was moved early.

@@ -4,9 +4,10 @@ using Google.Protobuf;
 using Granary.Mvcc.Evaluation;
 using Granary.Mvcc.Keys;
 using Granary.Storage.Binary;
+using Granary.Storage.Replicas.Versions;
 using Granary.Storage.Stores;
 
-namespace Granary.Storage.Replicas;
+namespace Granary.Storage.Replicas.Deletions;
 
 /// <summary>The progress of a committed bulk deletion whose keys are still being removed from the store.</summary>
 /// <param name="Revision">The revision of the commit.</param>

@@ -4,7 +4,7 @@ using Granary.Mvcc.Evaluation;
 using Granary.Mvcc.Keys;
 using Granary.Protos;
 
-namespace Granary.Storage.Replicas;
+namespace Granary.Storage.Replicas.Feed;
 
 /// <summary>
 /// A commit as the replica applied it: one revision and its changes in order, each with the version that it superseded. A bulk deletion does not list its

@@ -1,4 +1,4 @@
-namespace Granary.Storage.Replicas;
+namespace Granary.Storage.Replicas.Feed;
 
 /// <summary>
 /// Keeps applied commits in memory until the subscribers have read them. One thread publishes; any number read, each at its own position.

@@ -1,4 +1,4 @@
-namespace Granary.Storage.Replicas;
+namespace Granary.Storage.Replicas.Feed;
 
 /// <summary>A subscriber of a <see cref="CommitFeed"/>.</summary>
 public sealed class FeedFollower : IDisposable

@@ -1,4 +1,4 @@
-namespace Granary.Storage.Replicas;
+namespace Granary.Storage.Replicas.Feed;
 
 /// <summary>Lets a waiting subscriber of a <see cref="CommitFeed"/> pass commits that it does not need, without being woken.</summary>
 public interface ICommitFilter

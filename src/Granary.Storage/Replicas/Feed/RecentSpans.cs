@@ -1,7 +1,7 @@
 using System.Buffers.Binary;
 using System.Diagnostics;
 
-namespace Granary.Storage.Replicas;
+namespace Granary.Storage.Replicas.Feed;
 
 /// <summary>
 /// The trace contexts of the latest sampled groups of commits. The log has no trace contexts, so the leader sends this list to its

@@ -1,7 +1,8 @@
 using Granary.Mvcc.Evaluation;
 using Granary.Protos;
+using Granary.Storage.Replicas.Views;
 
-namespace Granary.Storage.Replicas;
+namespace Granary.Storage.Replicas.Outcomes;
 
 /// <summary>A write that was found in the log.</summary>
 /// <param name="Index">The index of its record.</param>

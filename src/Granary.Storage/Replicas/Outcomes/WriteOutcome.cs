@@ -1,4 +1,4 @@
-namespace Granary.Storage.Replicas;
+namespace Granary.Storage.Replicas.Outcomes;
 
 /// <summary>What the log says about a write in flight.</summary>
 public enum WriteOutcome

@@ -1,8 +1,9 @@
 using Granary.Mvcc;
 using Granary.Mvcc.Auth;
 using Granary.Mvcc.Evaluation;
+using Granary.Storage.Replicas.Views;
 
-namespace Granary.Storage.Replicas;
+namespace Granary.Storage.Replicas.Outcomes;
 
 /// <summary>The writes that this member has sent to a leader and not yet responded to. It finds them in the applied records.</summary>
 /// <remarks>

@@ -4,7 +4,7 @@ using Granary.Mvcc.Auth;
 using Granary.Protos;
 using Granary.Storage.Binary;
 
-namespace Granary.Storage.Replicas;
+namespace Granary.Storage.Replicas.Records;
 
 /// <summary>A change to users, to roles, or to whether authentication is enabled.</summary>
 public sealed record AuthRecord(AuthChange Change) : LogRecord

@@ -4,7 +4,7 @@ using Google.Protobuf;
 using Granary.Mvcc.Auth;
 using Granary.Storage.Stores;
 
-namespace Granary.Storage.Replicas;
+namespace Granary.Storage.Replicas.Records;
 
 /// <summary>
 /// Stores users, roles and the authentication state in their own family, which snapshots include. The first byte of a key is the record's kind, followed by

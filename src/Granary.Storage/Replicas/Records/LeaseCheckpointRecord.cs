@@ -1,6 +1,6 @@
 using Granary.Storage.Binary;
 
-namespace Granary.Storage.Replicas;
+namespace Granary.Storage.Replicas.Records;
 
 /// <summary>Sets the time with which leases start the next term. A lease that no longer exists is skipped.</summary>
 /// <param name="Term">The term in which the times were measured. The record is appended in no other.</param>

@@ -2,7 +2,7 @@ using Google.Protobuf;
 using Granary.Protos.Admin;
 using Granary.Storage.Binary;
 
-namespace Granary.Storage.Replicas;
+namespace Granary.Storage.Replicas.Records;
 
 /// <summary>Sets the limit of a prefix or a user, or removes it if <paramref name="Limit"/> has no maximum.</summary>
 public sealed record LimitRecord(Limit Limit) : LogRecord

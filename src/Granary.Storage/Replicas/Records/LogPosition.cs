@@ -1,4 +1,4 @@
-namespace Granary.Storage.Replicas;
+namespace Granary.Storage.Replicas.Records;
 
 /// <summary>Identifies a log record together with all records before it. Leader IDs are random, so two logs that have diverged share no later position.</summary>
 /// <param name="LeaderId">The leader that wrote the record; 0 for no record.</param>

@@ -4,8 +4,9 @@ using Granary.Mvcc.Evaluation;
 using Granary.Mvcc.Keys;
 using Granary.Protos;
 using Granary.Storage.Binary;
+using Granary.Storage.Replicas.Deletions;
 
-namespace Granary.Storage.Replicas;
+namespace Granary.Storage.Replicas.Records;
 
 /// <summary>A record of the commit log, which every replica applies at the same log index.</summary>
 public abstract record LogRecord

@@ -1,7 +1,7 @@
 using Granary.Mvcc.Evaluation;
 using Granary.Storage.Binary;
 
-namespace Granary.Storage.Replicas;
+namespace Granary.Storage.Replicas.Records;
 
 /// <summary>Another record, with the origins of its writes. Only a cluster's log has it: neither the store nor a backup does.</summary>
 /// <remarks>A member gives a write an origin only from cluster version 3 on, so the leader need not check the version.</remarks>

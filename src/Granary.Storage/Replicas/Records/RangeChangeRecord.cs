@@ -2,7 +2,7 @@ using Google.Protobuf;
 using Granary.Mvcc.Keys;
 using Granary.Storage.Binary;
 
-namespace Granary.Storage.Replicas;
+namespace Granary.Storage.Replicas.Records;
 
 /// <summary>Splits a range or merges two.</summary>
 public sealed record RangeChangeRecord(RangeChange Change) : LogRecord

@@ -2,7 +2,7 @@ using Google.Protobuf;
 using Granary.Mvcc.Keys;
 using Granary.Storage.Binary;
 
-namespace Granary.Storage.Replicas;
+namespace Granary.Storage.Replicas.Records;
 
 /// <summary>How a range map is stored: version, count, then id and first key of each range.</summary>
 internal static class RangeMapCodec

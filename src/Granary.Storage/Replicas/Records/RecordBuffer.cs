@@ -1,6 +1,6 @@
 using Granary.Storage.Binary;
 
-namespace Granary.Storage.Replicas;
+namespace Granary.Storage.Replicas.Records;
 
 /// <summary>
 /// Keeps the most recently applied log records, with their times, until a backup has them. The applying thread appends and never waits: at the size limit, the

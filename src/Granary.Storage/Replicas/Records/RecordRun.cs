@@ -1,4 +1,4 @@
-namespace Granary.Storage.Replicas;
+namespace Granary.Storage.Replicas.Records;
 
 /// <summary>Describes consecutive log records of one term.</summary>
 /// <param name="LeaderId">The leader that wrote them.</param>

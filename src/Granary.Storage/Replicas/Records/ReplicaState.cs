@@ -4,9 +4,10 @@ using Granary.Mvcc.Keys;
 using Granary.Mvcc.Limits;
 using Granary.Protos;
 using Granary.Storage.Binary;
+using Granary.Storage.Replicas.Deletions;
 using Granary.Storage.Stores;
 
-namespace Granary.Storage.Replicas;
+namespace Granary.Storage.Replicas.Records;
 
 /// <summary>The replica-wide state at one applied index. It is written in the same batch as the data.</summary>
 /// <param name="AppliedIndex">Index of the last record that made this state.</param>

@@ -1,4 +1,4 @@
-namespace Granary.Storage.Replicas;
+namespace Granary.Storage.Replicas.Records;
 
 /// <summary>
 /// The version of the encoding of a store and of the log records that follow it. It is the first byte of the stored

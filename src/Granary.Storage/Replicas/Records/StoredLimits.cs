@@ -3,7 +3,7 @@ using Granary.Mvcc.Limits;
 using Granary.Protos.Admin;
 using Granary.Storage.Stores;
 
-namespace Granary.Storage.Replicas;
+namespace Granary.Storage.Replicas.Records;
 
 /// <summary>The encoding of all limits in a store and in a snapshot file: one <see cref="LimitListResponse"/> without usage.</summary>
 internal static class StoredLimits

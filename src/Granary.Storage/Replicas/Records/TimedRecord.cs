@@ -1,6 +1,6 @@
 using Granary.Storage.Binary;
 
-namespace Granary.Storage.Replicas;
+namespace Granary.Storage.Replicas.Records;
 
 /// <summary>An encoded log record as a backup stores it.</summary>
 /// <param name="unixMilliseconds">When a member applied it.</param>

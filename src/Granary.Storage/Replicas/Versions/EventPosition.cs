@@ -1,6 +1,6 @@
 using Google.Protobuf;
 
-namespace Granary.Storage.Replicas;
+namespace Granary.Storage.Replicas.Versions;
 
 /// <summary>
 /// The position at which to resume reading events. It can be inside a revision, which may have very many events.

@@ -1,6 +1,7 @@
 using Granary.Storage.Binary;
+using Granary.Storage.Replicas.Deletions;
 
-namespace Granary.Storage.Replicas;
+namespace Granary.Storage.Replicas.Versions;
 
 /// <summary>
 /// The history entry for consecutive versions of a key, keyed by the mod revision of the oldest. The versions themselves are stored with the events. Only the

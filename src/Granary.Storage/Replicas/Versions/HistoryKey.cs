@@ -1,7 +1,7 @@
 using System.Buffers.Binary;
 using Granary.Storage.Binary;
 
-namespace Granary.Storage.Replicas;
+namespace Granary.Storage.Replicas.Versions;
 
 /// <summary>
 /// Keys of the history: the key, escaped so that keys keep their order whatever follows them, then the mod revision, newest first.

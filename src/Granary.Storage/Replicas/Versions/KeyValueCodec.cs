@@ -2,7 +2,7 @@ using Google.Protobuf;
 using Granary.Protos;
 using Granary.Storage.Binary;
 
-namespace Granary.Storage.Replicas;
+namespace Granary.Storage.Replicas.Versions;
 
 /// <summary>
 /// The stored encoding of a key-value: create revision, mod revision, version, lease and the sub-revision of its put as varints, then the value. The key

@@ -2,7 +2,7 @@ using System.Buffers;
 using Granary.Mvcc.Evaluation;
 using Granary.Storage.Binary;
 
-namespace Granary.Storage.Replicas;
+namespace Granary.Storage.Replicas.Versions;
 
 /// <summary>etcd's KeyValue message, read and written in place. Allocating a message object for each of millions of keys would be expensive.</summary>
 internal readonly ref struct KeyValueWire

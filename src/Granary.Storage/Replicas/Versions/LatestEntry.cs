@@ -1,6 +1,6 @@
 using Granary.Storage.Binary;
 
-namespace Granary.Storage.Replicas;
+namespace Granary.Storage.Replicas.Versions;
 
 /// <summary>The stored entry of an existing key: its current version, and the part of its version chain that is not in history.</summary>
 /// <param name="versionChain">A <see cref="VersionChainCodec"/> chain that starts with the previous version; empty if there is none.</param>

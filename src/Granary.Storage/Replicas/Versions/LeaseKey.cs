@@ -1,7 +1,7 @@
 using System.Buffers.Binary;
 using Granary.Storage.Binary;
 
-namespace Granary.Storage.Replicas;
+namespace Granary.Storage.Replicas.Versions;
 
 /// <summary>Keys of leases and of what is attached to them: the id, eight bytes, then the attached key.</summary>
 internal static class LeaseKey

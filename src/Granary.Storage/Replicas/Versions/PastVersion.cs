@@ -1,4 +1,4 @@
-namespace Granary.Storage.Replicas;
+namespace Granary.Storage.Replicas.Versions;
 
 /// <summary>The location of a superseded version.</summary>
 /// <param name="ModRevision">The revision at which it was put.</param>

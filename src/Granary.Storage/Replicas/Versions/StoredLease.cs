@@ -1,7 +1,7 @@
 using Granary.Storage.Binary;
 using Granary.Storage.Stores;
 
-namespace Granary.Storage.Replicas;
+namespace Granary.Storage.Replicas.Versions;
 
 /// <summary>A lease's entry in the store: its granted TTL, followed by its checkpoint if it has one.</summary>
 public readonly record struct StoredLease(long Id, long TtlSeconds, long RemainingSeconds = 0)

@@ -1,6 +1,6 @@
 using Granary.Storage.Binary;
 
-namespace Granary.Storage.Replicas;
+namespace Granary.Storage.Replicas.Versions;
 
 /// <summary>
 /// Encodes a version chain: the positions of consecutive versions of a key, newest first. Each link is two varints: the number of revisions between the version

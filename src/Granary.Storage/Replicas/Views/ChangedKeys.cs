@@ -1,8 +1,9 @@
 using Google.Protobuf;
 using Granary.Mvcc.Keys;
+using Granary.Storage.Replicas.Versions;
 using Granary.Storage.Stores;
 
-namespace Granary.Storage.Replicas;
+namespace Granary.Storage.Replicas.Views;
 
 /// <summary>Finds the keys of a range that changed after a revision. The search is incremental, so the caller need not read every later event.</summary>
 internal sealed class ChangedKeys(IStoreSnapshot snapshot, KeyRange keys, long revision) : IDisposable

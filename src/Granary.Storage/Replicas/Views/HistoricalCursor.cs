@@ -2,7 +2,7 @@ using System.Buffers;
 using Granary.Mvcc.Evaluation;
 using Granary.Protos;
 
-namespace Granary.Storage.Replicas;
+namespace Granary.Storage.Replicas.Views;
 
 /// <summary>
 /// Scans a past revision in key order, by merging the versions found through current entries with those found through history. No key is in both.

@@ -1,6 +1,6 @@
 using Google.Protobuf;
 
-namespace Granary.Storage.Replicas;
+namespace Granary.Storage.Replicas.Views;
 
 /// <summary>Recent key creations and deletions, used to convert a key count from one revision to another. Bounded: the oldest are dropped.</summary>
 /// <param name="revision">The revision before the first change.</param>

@@ -1,8 +1,9 @@
 using Google.Protobuf;
 using Granary.Mvcc.Evaluation;
 using Granary.Mvcc.Keys;
+using Granary.Storage.Replicas.Feed;
 
-namespace Granary.Storage.Replicas;
+namespace Granary.Storage.Replicas.Views;
 
 /// <summary>
 /// Caches the key counts of the parts of the keyspace that requests have counted, so that a large range can be counted without a scan. The counts

@@ -4,9 +4,11 @@ using Granary.Mvcc.Evaluation;
 using Granary.Mvcc.Keys;
 using Granary.Protos;
 using Granary.Storage.Binary;
+using Granary.Storage.Replicas.Deletions;
+using Granary.Storage.Replicas.Versions;
 using Granary.Storage.Stores;
 
-namespace Granary.Storage.Replicas;
+namespace Granary.Storage.Replicas.Views;
 
 /// <summary>Scans the keys that exist now for their versions at one revision: the current version, or one in its version chain.</summary>
 /// <param name="snapshot">The state of the store.</param>

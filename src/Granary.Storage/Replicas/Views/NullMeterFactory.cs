@@ -1,6 +1,6 @@
 using System.Diagnostics.Metrics;
 
-namespace Granary.Storage.Replicas;
+namespace Granary.Storage.Replicas.Views;
 
 /// <summary>Creates instruments that no listener sees, for a replica or log outside a server.</summary>
 public sealed class NullMeterFactory : IMeterFactory

@@ -1,9 +1,10 @@
 using Google.Protobuf;
 using Granary.Protos;
 using Granary.Storage.Binary;
+using Granary.Storage.Replicas.Versions;
 using Granary.Storage.Stores;
 
-namespace Granary.Storage.Replicas;
+namespace Granary.Storage.Replicas.Views;
 
 /// <summary>Looks up the superseded versions of single keys in a store snapshot.</summary>
 internal static class PastVersions

@@ -1,6 +1,7 @@
+using Granary.Storage.Replicas.Records;
 using Granary.Storage.Stores;
 
-namespace Granary.Storage.Replicas;
+namespace Granary.Storage.Replicas.Views;
 
 /// <summary>Owns the view that a replica's readers share, and counts the older views that readers still hold.</summary>
 /// <remarks>

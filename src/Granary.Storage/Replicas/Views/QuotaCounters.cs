@@ -1,10 +1,11 @@
 using Google.Protobuf;
 using Granary.Mvcc.Keys;
 using Granary.Mvcc.Limits;
+using Granary.Storage.Replicas.Versions;
 using Granary.Storage.Stores;
 using Granary.Storage.Usage;
 
-namespace Granary.Storage.Replicas;
+namespace Granary.Storage.Replicas.Views;
 
 /// <summary>The exact number of stored keys and bytes of each prefix that has a quota.</summary>
 /// <remarks>

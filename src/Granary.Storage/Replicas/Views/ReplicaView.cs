@@ -5,9 +5,12 @@ using Granary.Mvcc.Keys;
 using Granary.Mvcc.Limits;
 using Granary.Protos;
 using Granary.Storage.Binary;
+using Granary.Storage.Replicas.Deletions;
+using Granary.Storage.Replicas.Records;
+using Granary.Storage.Replicas.Versions;
 using Granary.Storage.Stores;
 
-namespace Granary.Storage.Replicas;
+namespace Granary.Storage.Replicas.Views;
 
 /// <summary>
 /// One state of a replica, shared by its readers: data, revision and compacted revision are mutually consistent. Reference-counted; releasing the last

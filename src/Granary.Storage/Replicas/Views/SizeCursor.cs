@@ -1,8 +1,10 @@
 using Granary.Mvcc.Evaluation;
 using Granary.Mvcc.Keys;
+using Granary.Storage.Replicas.Deletions;
+using Granary.Storage.Replicas.Versions;
 using Granary.Storage.Stores;
 
-namespace Granary.Storage.Replicas;
+namespace Granary.Storage.Replicas.Views;
 
 /// <summary>Reads the keys of a range with their sizes, until its budget is spent. It does not fill the store's cache.</summary>
 /// <param name="view">The state to read.</param>

@@ -1,6 +1,6 @@
 using System.Diagnostics.Metrics;
 
-namespace Granary.Storage.Replicas;
+namespace Granary.Storage.Replicas.Views;
 
 /// <summary>The storage layer's metrics.</summary>
 public sealed class StorageMetrics

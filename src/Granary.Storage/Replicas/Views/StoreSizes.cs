@@ -1,9 +1,10 @@
 using Google.Protobuf;
 using Granary.Mvcc.Keys;
+using Granary.Storage.Replicas.Versions;
 using Granary.Storage.Stores;
 using Granary.Storage.Usage;
 
-namespace Granary.Storage.Replicas;
+namespace Granary.Storage.Replicas.Views;
 
 /// <summary>
 /// The size of a replica's data, and samples of its current and superseded versions, from which the size of any prefix can be estimated.

@@ -4,9 +4,10 @@ using Granary.Mvcc.Evaluation;
 using Granary.Mvcc.Keys;
 using Granary.Protos;
 using Granary.Storage.Binary;
+using Granary.Storage.Replicas.Versions;
 using Granary.Storage.Stores;
 
-namespace Granary.Storage.Replicas;
+namespace Granary.Storage.Replicas.Views;
 
 /// <summary>
 /// Scans history for the superseded versions that keys had at one revision; <see cref="LatestCursor"/> finds those that are still in a current version's chain.

@@ -1,0 +1,220 @@
+using Google.Protobuf;
+using Granary.Mvcc;
+using Granary.Replication.Engines;
+using Granary.Replication.Raft.Log;
+using Granary.Replication.Raft.Network;
+using Granary.Replication.Raft.Wire;
+using Granary.Storage.Copies;
+using Granary.Storage.Replicas.Records;
+using Granary.Storage.Stores;
+using Microsoft.Extensions.Logging;
+
+namespace Granary.Replication.Raft.Cluster;
+
+/// <summary>The ways in which a data directory becomes that of a member: by founding a cluster, by joining one, or by growing from a single server.</summary>
+public static partial class Bootstrap
+{
+    // Exceeds the changes that the lost members can have made, so that none of their states is taken for a later one.
+    private const long ForcedSequenceJump = 1 << 20;
+
+    private static readonly TimeSpan RetryInterval = TimeSpan.FromMilliseconds(250);
+
+    /// <summary>Makes a new or restored store that of a founding member.</summary>
+    public static Task Found(RaftEngineOptions options, IStore store) => Found(options, options.InitialCluster.StateOf(ReplicaCopy.Fingerprint(store)));
+
+    /// <summary>Makes a single server's store, which must be flushed, that of the only voter of a cluster. The cluster keeps the server's IDs.</summary>
+    /// <param name="siloClusterName">The Orleans cluster ID of the server's silo, if that keeps running.</param>
+    public static Task Grow(RaftEngineOptions options, ReplicaState replica, string siloClusterName = "")
+    {
+        var identity = NewIdentity(options, replica.MemberId, new ClusterState { ClusterId = replica.ClusterId, Sequence = 1, HasOrigin = true, Version = ClusterVersion.First });
+        identity.Cluster.Members.Add(new MemberRow { Id = replica.MemberId, Name = options.Name, PeerUrls = { replica.PeerUrls ?? options.PeerUrls }, DirectoryId = identity.DirectoryId });
+        identity.Cluster.SiloClusterName = siloClusterName;
+        if (options.Directory.ReadAddedMember() is { } added)
+        {
+            identity.Cluster.Members.Add(added);
+        }
+
+        var summary = new LogSummary { Cluster = identity.Cluster, LastRecord = replica.AppliedIndex };
+        return options.Directory.Create(identity, options.Journal, log => log.Bootstrap(new VoterSet([replica.MemberId]), new TermNumber(replica.Term), summary.ToByteArray()));
+    }
+
+    /// <summary>Creates the Raft directory at a member's first start. It asks the other members first, because this one may have run before and lost its data.</summary>
+    /// <param name="options">The member's settings.</param>
+    /// <param name="store">Its store; null for a witness.</param>
+    /// <param name="logger">Logs the wait for other members.</param>
+    /// <param name="cancellationToken">A token that cancels the start.</param>
+    /// <exception cref="EngineFailedException">The cluster does not accept this member.</exception>
+    internal static async Task Begin(RaftEngineOptions options, IStore? store, ILogger logger, CancellationToken cancellationToken)
+    {
+        if (options.IsReadReplica)
+        {
+            await BeginAsReadReplica(options, store!, logger, cancellationToken);
+            return;
+        }
+
+        if (options.InitialCluster.ErrorOf(options.Name, options.PeerUrls) is { } error)
+        {
+            throw new EngineFailedException(error);
+        }
+
+        if ((options.IsJoining || options.IsWitness) && options.InitialCluster.Members.Count == 1)
+        {
+            throw new EngineFailedException("--initial-cluster must also list the other members, as `etcdctl member add` prints it");
+        }
+
+        var own = options.InitialCluster.StateOf(store is null ? 0 : ReplicaCopy.Fingerprint(store));
+        var ownId = options.InitialCluster.IdOf(options.Name);
+        var ownUrls = options.PeerUrls.Concat(options.InitialCluster.UrlsOf(options.Name)).ToList();
+        if (store is not null && (ReplicaCopy.StateOf(store) is not { AppliedIndex: 0 } || (own.HasOrigin && options.IsJoining)))
+        {
+            throw StoreNotEmpty(options);
+        }
+
+        for (var retries = new RetryLog("the members in --initial-cluster", logger); ; await Task.Delay(RetryInterval, cancellationToken))
+        {
+            var (found, failure) = await Discover(options, cancellationToken);
+            var cluster = found?.Cluster;
+            var row = cluster?.Members.FirstOrDefault(row => UrlComparer.Overlap(row.PeerUrls, ownUrls));
+
+            // A founder checks only the cluster that it would found. A witness has no data to derive that cluster's ID from.
+            var isRelated = options.IsJoining || cluster?.ClusterId == own.ClusterId
+                || (!own.HasOrigin && (cluster?.Find(ownId) is not null || cluster?.Removed.Contains(ownId) is true));
+            if (isRelated && row is not null && row.HasStarted() && (found!.IsConfirmed || !options.IsJoining))
+            {
+                throw new EngineFailedException(MemberErrors.DataLost(options, row.Id));
+            }
+
+            if (isRelated && row is null && found is { IsConfirmed: true })
+            {
+                throw new EngineFailedException(cluster!.Removed.Contains(ownId) ? MemberErrors.Removed(options, ownId) : MemberErrors.NotAdded(options));
+            }
+
+            if (isRelated && row is not null && !row.HasStarted())
+            {
+                // A founder that is late must still be able to vote in the first election, so it starts its log as the others did if it knows how.
+                var founding = cluster!.ClusterId == own.ClusterId ? own : cluster;
+                var knowsFirstState = ReferenceEquals(founding, own) || cluster.Sequence == 1;
+                if (row.Id == ownId && knowsFirstState)
+                {
+                    await Found(options, founding);
+                }
+                else
+                {
+                    await options.Directory.Create(NewIdentity(options, row.Id, cluster), options.Journal, bootstrap: null);
+                }
+
+                return;
+            }
+
+            if (!options.IsJoining && !options.IsWitness && !isRelated)
+            {
+                await Found(options, own);
+                return;
+            }
+
+            retries.Failed(failure ?? (isRelated ? "the cluster has no leader" : "they belong to another cluster"));
+        }
+    }
+
+    /// <summary>Removes all other members without a quorum. Every entry in this member's log counts as committed.</summary>
+    internal static async Task ForceNewCluster(RaftEngineOptions options, Identity identity, RaftLog log, ILogger logger)
+    {
+        var state = new ClusterView(log, identity.Cluster).Latest.Clone();
+        if (identity.IsWitness || log.Base.Index == 0 || state.Find(identity.MemberId) is not { } self)
+        {
+            throw new EngineFailedException("--force-new-cluster needs the data directory of a member with a replica, but this one is a witness or has never caught up");
+        }
+
+        var others = state.Members.Where(row => row.Id != self.Id).ToList();
+        others.ForEach(row => state.RemoveMember(row.Id));
+        self.IsLearner = false;
+        self.IsLeaving = false;
+        state.Sequence = state.Sequence + ForcedSequenceJump;
+        self.PeerUrls.Clear();
+        self.PeerUrls.Add(options.PeerUrls);
+        await log.ForceSoleVoter(self.Id, EntryPayload.OfState(state));
+        LogForced(logger, others.Count);
+        if (others.Count > 0)
+        {
+            var groups = log.Read(log.Base.Index + 1, log.LastIndex, long.MaxValue).Entries.Select(EntryPayload.GroupOf);
+            var lastRecord = groups.Max(static group => group?.Last) ?? EntryPayload.LastRecordOf(log.Base);
+            var names = others.Select(static row => $"{(row.IsWitness ? "witness" : "member")} {row.Name} ({row.Id:x})");
+            LogDiscarded(logger, lastRecord.Value, string.Join(", ", names));
+        }
+    }
+
+    [LoggerMessage(10, LogLevel.Warning, "--force-new-cluster has removed {Count} other members. Remove the flag now: it does the same at every start.")]
+    private static partial void LogForced(ILogger logger, int count);
+
+    [LoggerMessage(
+        11,
+        LogLevel.Warning,
+        "--force-new-cluster keeps this member's log up to index {Record}. It discards every later write, even an acknowledged one, " +
+        "in the logs of {Members}. The revisions of those writes are used again.")]
+    private static partial void LogDiscarded(ILogger logger, long record, string members);
+
+    // The replica only chooses its ID here. It adds itself when it registers, which a crash can interrupt without leaving a member behind.
+    private static async Task BeginAsReadReplica(
+        RaftEngineOptions options, IStore store, ILogger logger, CancellationToken cancellationToken)
+    {
+        if (options.InitialCluster.Members.All(member => member.Name == options.Name))
+        {
+            throw new EngineFailedException("--read-replica needs --initial-cluster with the name and peer URL of at least one voter");
+        }
+
+        if (ReplicaCopy.StateOf(store) is not { AppliedIndex: 0 } || ReplicaCopy.Fingerprint(store) != 0)
+        {
+            throw StoreNotEmpty(options);
+        }
+
+        for (var retries = new RetryLog("the members in --initial-cluster", logger); ; await Task.Delay(RetryInterval, cancellationToken))
+        {
+            var (found, failure) = await Discover(options, cancellationToken);
+            if (found is { IsConfirmed: true, Cluster: var cluster })
+            {
+                var identity = NewIdentity(options, ReadReplicas.ChooseId(cluster, options), cluster);
+                await options.Directory.Create(identity, options.Journal, bootstrap: null);
+                return;
+            }
+
+            retries.Failed(failure ?? "the cluster has no leader");
+        }
+    }
+
+    private static EngineFailedException StoreNotEmpty(RaftEngineOptions options) => new(
+        $"the data directory has a store but no {Path.GetFileName(options.Directory.Path)} folder, so it cannot join a cluster: " +
+        "start with an empty data directory");
+
+    private static Identity NewIdentity(RaftEngineOptions options, ulong memberId, ClusterState cluster) =>
+        new() { MemberId = memberId, DirectoryId = RandomId.New(), IsWitness = options.IsWitness, Cluster = cluster };
+
+    private static Task Found(RaftEngineOptions options, ClusterState cluster) => options.Directory.Create(
+        NewIdentity(options, options.InitialCluster.IdOf(options.Name), cluster),
+        options.Journal,
+        log => log.Bootstrap(new VoterSet(cluster.Members.Select(static row => row.Id)), term: 1, new LogSummary { Cluster = cluster }.ToByteArray()));
+
+    // Returns the most recent state that any of the other members has.
+    private static async Task<(StateResult? Found, string? Failure)> Discover(RaftEngineOptions options, CancellationToken cancellationToken)
+    {
+        var urls = options.InitialCluster.Members.Where(member => member.Name != options.Name).SelectMany(static member => member.Urls);
+        var responses = await Task.WhenAll(urls.Select(url => Invoke(options, url, cancellationToken)));
+        var found = responses.Select(static response => response.State).OfType<StateResult>().MaxBy(static state => (state.IsConfirmed, state.Cluster.Sequence));
+        return (found, found is null ? string.Join("; ", responses.Select(static response => response.Failure)) : null);
+    }
+
+    private static async Task<(StateResult? State, string? Failure)> Invoke(RaftEngineOptions options, string url, CancellationToken cancellationToken)
+    {
+        using var deadline = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
+        deadline.CancelAfter(TimeSpan.FromSeconds(5));
+        try
+        {
+            using var connection = await PeerConnection.Connect(url, new Hello(), options.Security, deadline.Token);
+            return ((await connection.Receive(PeerResponse.Parser, MessageLimits.StateBytes, deadline.Token)).State, null);
+        }
+        catch (Exception exception) when (PeerConnection.IsFailure(exception))
+        {
+            cancellationToken.ThrowIfCancellationRequested();
+            return (null, $"{url}: {(exception is OperationCanceledException ? "no response" : exception.GetBaseException().Message)}");
+        }
+    }
+}

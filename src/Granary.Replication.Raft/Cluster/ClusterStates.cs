@@ -1,0 +1,66 @@
+using Granary.Replication.Engines;
+using Granary.Replication.Raft.Wire;
+using Orleans.Runtime;
+
+namespace Granary.Replication.Raft.Cluster;
+
+/// <summary>Queries and edits of a <see cref="ClusterState"/>.</summary>
+internal static class ClusterStates
+{
+    public static MemberRow? Find(this ClusterState state, ulong id)
+    {
+        for (var i = 0; i < state.Members.Count; i++)
+        {
+            if (state.Members[i].Id == id)
+            {
+                return state.Members[i];
+            }
+        }
+
+        return null;
+    }
+
+    public static bool HasStarted(this MemberRow member) => member.DirectoryId != 0;
+
+    /// <summary>Removes a member for good, and declares its silos dead.</summary>
+    public static void RemoveMember(this ClusterState state, ulong id)
+    {
+        if (state.Find(id) is { } member)
+        {
+            state.Members.Remove(member);
+            state.Removed.Add(id);
+            state.RetireSilos(silo => silo.MemberId == id);
+            state.RaiseVersion();
+        }
+    }
+
+    public static void RetireSilos(this ClusterState state, Func<SiloRow, bool> isDead)
+    {
+        foreach (var silo in state.Silos.Where(silo => silo.Status != (int)SiloStatus.Dead && isDead(silo)))
+        {
+            silo.Status = (int)SiloStatus.Dead;
+            silo.Version = ++state.SiloTableVersion;
+            silo.ChangedAt = DateTime.UtcNow.Ticks;
+        }
+    }
+
+    /// <inheritdoc cref="ClusterVersion.Held"/>
+    public static int HeldVersion(this ClusterState state) =>
+        ClusterVersion.Held(state.Version, [.. state.Members.Select(static member => member.MaxVersion)]);
+
+    public static void RaiseVersion(this ClusterState state)
+    {
+        // A minority of the founders must not lock out the others, which may run the first release that had this engine.
+        var voters = state.Members.Where(static member => !member.IsLearner).ToList();
+        var assumed = voters.Count(static member => member.MaxVersion > 0) > voters.Count / 2 ? 0 : ClusterVersion.RangesAndLimits;
+        state.Version = ClusterVersion.Raised(state.Version, state.Members.Select(static member => member.MaxVersion).Append(assumed));
+    }
+
+    // As in etcd, a member has no name until it has started.
+    public static RegisteredMember AsRegistered(this MemberRow member) =>
+        new(member.Id, member.IsWitness || member.Silo.Length > 0 ? member.Name : "", member.PeerUrls, member.ClientUrls, member.Silo, member.Process, member.IsLearner)
+        {
+            Release = member.Release,
+            MaxVersion = member.MaxVersion,
+        };
+}

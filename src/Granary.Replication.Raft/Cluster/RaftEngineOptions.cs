@@ -1,0 +1,67 @@
+using Granary.Log.Segments;
+using Granary.Replication.Engines;
+using Granary.Replication.Raft.Consensus;
+using Granary.Replication.Raft.Log;
+using Granary.Replication.Roles;
+
+namespace Granary.Replication.Raft.Cluster;
+
+/// <summary>The settings of one member of a Raft cluster.</summary>
+public sealed record RaftEngineOptions
+{
+    public const long DefaultLogBytes = 64 << 20;
+
+    public required RaftDirectory Directory { get; init; }
+
+    public required string Name { get; init; }
+
+    /// <summary>The URLs at which the other members reach this one.</summary>
+    public required IReadOnlyList<string> PeerUrls { get; init; }
+
+    /// <summary>The members at the first start. It is ignored afterwards.</summary>
+    public required InitialCluster InitialCluster { get; init; }
+
+    /// <summary>Returns the settings of a journal in a directory.</summary>
+    public required Func<string, SegmentLogOptions> Journal { get; init; }
+
+    /// <summary>Secures the connections between members; null for none.</summary>
+    public IPeerSecurity? Security { get; init; }
+
+    /// <summary>This build's version, as the other members see it.</summary>
+    public string Release { get; init; } = "";
+
+    /// <summary>Whether this member keeps the cluster version from rising.</summary>
+    public bool HoldsUpgrade { get; init; }
+
+    public ClusterTimes Times { get; init; } = new();
+
+    /// <inheritdoc cref="RaftOptions.Clock"/>
+    public TimeProvider Clock { get; init; } = BootClock.Instance;
+
+    /// <summary>Whether the first start joins a running cluster, instead of founding one.</summary>
+    public bool IsJoining { get; init; }
+
+    /// <summary>Whether this member keeps only the log.</summary>
+    public bool IsWitness { get; init; }
+
+    /// <summary>Whether this member adds itself to the cluster as a learner that serves clients.</summary>
+    public bool IsReadReplica { get; init; }
+
+    /// <summary>Whether the start removes all other members, without a quorum.</summary>
+    public bool ForcesNewCluster { get; init; }
+
+    /// <summary>Whether a change of members is rejected if it endangers the quorum.</summary>
+    public bool ChecksReconfiguration { get; init; } = true;
+
+    /// <summary>Whether the silo of a member that the leader cannot reach is declared dead, so that its grains fail over.</summary>
+    public bool FailsOverGrains { get; init; }
+
+    /// <summary>How much of the log is kept for a lagging member.</summary>
+    public long LogBytes { get; init; } = DefaultLogBytes;
+
+    /// <summary>How much of the log is kept for a member that receives a snapshot from this one.</summary>
+    public long TransferLogBytes { get; init; } = 4 * DefaultLogBytes;
+
+    /// <summary>On a witness, the size of its log at which the cluster rejects writes.</summary>
+    public long WitnessLogBytes { get; init; } = 4 * DefaultLogBytes;
+}
